@@ -1,7 +1,7 @@
 //! Starts, stops and restarts the processes of the members, and reports every change as a sentence.
 //!
-//! A member counts as alive from its first response until a command or its end changes that. So a
-//! slow machine does not look like the loss of a member.
+//! A member counts as alive from the first response in which it takes part, until a command or its
+//! end changes that. So a slow machine does not look like the loss of a member.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ const STOP_LOOK: Duration = Duration::from_millis(10);
 /// The state of a member's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Life {
-    /// It runs, but has not responded yet.
+    /// It runs, but has not responded yet, or is held back.
     Starts,
     Runs,
     Paused,
@@ -41,6 +41,22 @@ pub(crate) struct Member {
     pub(crate) life: Life,
     pub(crate) is_cut: bool,
     child: Option<Child>,
+}
+
+impl Member {
+    fn new((at, ports): (usize, &Ports)) -> Member {
+        Member {
+            name: format!("m{}", at + 1),
+            ports: *ports,
+            life: Life::Ended,
+            is_cut: false,
+            child: None,
+        }
+    }
+
+    fn is_away(&self) -> bool {
+        matches!(self.life, Life::Ended | Life::Paused)
+    }
 }
 
 /// The members of the cluster, and what has been reported about them.
@@ -71,14 +87,7 @@ impl Cluster {
         ends: watch::Sender<Vec<End>>,
         reports: watch::Sender<Vec<Option<Report>>>,
     ) -> io::Result<Cluster> {
-        let member = |(at, ports): (usize, &Ports)| Member {
-            name: format!("m{}", at + 1),
-            ports: *ports,
-            life: Life::Ended,
-            is_cut: false,
-            child: None,
-        };
-        let members: Vec<Member> = ports.iter().enumerate().map(member).collect();
+        let members: Vec<Member> = ports.iter().enumerate().map(Member::new).collect();
         let mut cluster = Cluster {
             is_founded: members
                 .iter()
@@ -245,34 +254,43 @@ impl Cluster {
             told.push(format!("  full log: {}", self.log_of(at).display()));
         }
         let reports = self.reports.borrow().clone();
-        for (member, report) in self.members.iter_mut().zip(&reports) {
-            if member.life == Life::Starts && report.is_some() {
-                member.life = Life::Runs;
-                self.arrived.push(member.name.clone());
-            }
-        }
-        let all_here = self
-            .members
-            .iter()
-            .all(|member| member.life != Life::Starts);
-        if all_here && !self.arrived.is_empty() {
-            self.is_founded = true;
-            let mut names = std::mem::take(&mut self.arrived);
-            names.sort_unstable();
-            told.push(format!("{} up. {}", names.join(", "), self.availability()));
-        }
+        told.extend(self.arrivals(&reports));
         told.extend(self.new_leader(&reports));
         told.extend(self.newly_held_back(&reports));
         Ok(told)
     }
 
+    /// Reports the members that have begun to take part, once no other is about to.
+    fn arrivals(&mut self, reports: &[Option<Report>]) -> Option<String> {
+        for (member, report) in self.members.iter_mut().zip(reports) {
+            match (member.life, report.map(|report| report.is_held_back)) {
+                (Life::Starts, Some(false)) => {
+                    member.life = Life::Runs;
+                    self.arrived.push(member.name.clone());
+                }
+                // It was paused and resumed while it started.
+                (Life::Runs, Some(true)) => member.life = Life::Starts,
+                _ => {}
+            }
+        }
+        // A member that is held back waits for all others.
+        let none_away = !self.members.iter().any(Member::is_away);
+        let mut all = self.members.iter().zip(reports);
+        let more_come = all
+            .any(|(member, report)| member.life == Life::Starts && (none_away || report.is_none()));
+        if more_come || self.arrived.is_empty() {
+            return None;
+        }
+        self.is_founded = true;
+        let mut names = std::mem::take(&mut self.arrived);
+        names.sort_unstable();
+        Some(format!("{} up. {}", names.join(", "), self.availability()))
+    }
+
     /// Reports members that may not take part until others are back. While all members are
     /// starting, that only takes a moment.
     fn newly_held_back(&mut self, reports: &[Option<Report>]) -> Vec<String> {
-        let away = self
-            .members
-            .iter()
-            .filter(|m| matches!(m.life, Life::Ended | Life::Paused));
+        let away = self.members.iter().filter(|member| member.is_away());
         let away: Vec<&str> = away.map(|member| &*member.name).collect();
         let is_held_back = |at: &usize| reports[*at].is_some_and(|report| report.is_held_back);
         let held_back: Vec<usize> = (0..reports.len()).filter(is_held_back).collect();
@@ -303,11 +321,11 @@ impl Cluster {
     }
 
     fn availability(&self) -> String {
-        let reports = self.reports.borrow();
-        let is_held_back = |at: usize| reports[at].is_some_and(|report| report.is_held_back);
-        let all = self.members.iter().enumerate();
-        let serving = all.filter(|(at, member)| member.life == Life::Runs && !is_held_back(*at));
-        let serving: Vec<&Member> = serving.map(|(_, member)| member).collect();
+        let serving = self
+            .members
+            .iter()
+            .filter(|member| member.life == Life::Runs);
+        let serving: Vec<&Member> = serving.collect();
         let together = serving.iter().filter(|member| !member.is_cut).count();
         // Members that are cut off cannot reach each other either.
         let alive = together.max(usize::from(!serving.is_empty()));
@@ -334,5 +352,63 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Three members that are starting, without processes.
+    fn starting() -> Cluster {
+        let (ends, reports) = Default::default();
+        let mut cluster =
+            Cluster::start(PathBuf::new(), &[], Vec::new(), ends, reports).expect("no process");
+        let ports = Ports {
+            client: 0,
+            peer: 0,
+            behind: 0,
+        };
+        let member = |at| Member {
+            life: Life::Starts,
+            ..Member::new((at, &ports))
+        };
+        cluster.members = (0..3).map(member).collect();
+        cluster
+    }
+
+    /// What is reported when members respond that they are held back or not.
+    fn look(cluster: &mut Cluster, held_back: [Option<bool>; 3]) -> String {
+        let report = |is_held_back| Report {
+            id: 1,
+            leader: 0,
+            term: 1,
+            applied: 0,
+            is_held_back,
+        };
+        cluster
+            .reports
+            .send_replace(held_back.map(|held_back| held_back.map(report)).into());
+        cluster.look().expect("no process").join("\n")
+    }
+
+    #[test]
+    fn a_member_that_is_held_back_for_a_moment_is_awaited() {
+        let mut cluster = starting();
+        assert_eq!(look(&mut cluster, [false, false, true].map(Some)), "");
+        let told = look(&mut cluster, [Some(false); 3]);
+        assert!(told.starts_with("m1, m2, m3 up. 3 of 3 alive"), "{told}");
+    }
+
+    #[test]
+    fn a_member_that_was_held_back_for_another_is_reported_when_it_joins() {
+        let mut cluster = starting();
+        cluster.members[1].life = Life::Paused;
+        let told = look(&mut cluster, [Some(false), None, Some(true)]);
+        assert!(told.starts_with("m1 up. 1 of 3 alive"), "{told}");
+        assert!(told.ends_with("it joins once m2 is back"), "{told}");
+        cluster.act(Command::Restart(1)).expect("no process");
+        let told = look(&mut cluster, [Some(false); 3]);
+        assert!(told.starts_with("m3 up. 3 of 3 alive"), "{told}");
     }
 }
