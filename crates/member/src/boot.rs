@@ -135,8 +135,9 @@ pub enum BootError {
     )]
     NoStore { wal: FilePath, store: FilePath },
     #[error(
-        "{path}: {error}. Nothing was changed: etcd can still start on this directory. To move its \
-         data, take a snapshot with \"etcdctl snapshot save\" and restore it into an empty directory"
+        "{path}: {error}. Nothing was changed. If etcd starts on this directory, take a snapshot \
+         with \"etcdctl snapshot save\" and restore it into an empty directory; if not, restore an \
+         earlier one, or remove this member and add it again"
     )]
     Database {
         path: FilePath,

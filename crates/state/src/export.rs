@@ -78,8 +78,12 @@ impl State {
 fn entries(tables: &Tables, bucket: Bucket, compacted: Option<Revision>) -> Entries {
     let mut entries = tables.entries(bucket);
     if bucket == Bucket::Meta {
-        let version = Version::CLUSTER_MAX.to_string();
-        entries.push((STORAGE_VERSION.to_vec(), version.into()));
+        // As in etcd it follows the cluster version, and does not exist before 3.6. An older member
+        // would install a snapshot with a newer one, and then never start again.
+        let version = tables.cluster_version.unwrap_or(Version::CLUSTER_MAX);
+        if (version.major, version.minor) >= (3, 6) {
+            entries.push((STORAGE_VERSION.to_vec(), version.to_string().into()));
+        }
         entries.extend(compaction_entries(compacted));
         entries.sort_unstable();
     }

@@ -22,12 +22,6 @@ func fill(t *testing.T, s *server.Server) {
 	client := server.ClientOf(t, s)
 	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
 	defer cancel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	random := rand.New(rand.NewSource(7))
 	value := func(most int) string {
 		bytes := make([]byte, random.Intn(most))
@@ -36,37 +30,37 @@ func fill(t *testing.T, s *server.Server) {
 	}
 	for n := range 3 {
 		_, err := client.Grant(ctx, 100_000+int64(n))
-		must(err)
+		must(t, err)
 	}
 	leases, err := client.Leases(ctx)
-	must(err)
+	must(t, err)
 	for n := range 600 {
 		options := []clientv3.OpOption{}
 		if n%40 == 0 {
 			options = append(options, clientv3.WithLease(leases.Leases[n%len(leases.Leases)].ID))
 		}
 		_, err := client.Put(ctx, fmt.Sprintf("key/%d", random.Intn(200)), value(1+n%700), options...)
-		must(err)
+		must(t, err)
 	}
 	for _, key := range []string{"empty", "binary\x01\xff\x80", "ключ"} {
 		_, err := client.Put(ctx, key, "")
-		must(err)
+		must(t, err)
 	}
 	_, err = client.Put(ctx, "large", strings.Repeat("l", 1<<20))
-	must(err)
+	must(t, err)
 	_, err = client.Delete(ctx, "key/1", clientv3.WithPrefix())
-	must(err)
+	must(t, err)
 	_, err = client.Txn(ctx).Then(clientv3.OpPut("txn/a", "1"), clientv3.OpPut("txn/b", "2"), clientv3.OpDelete("empty")).Commit()
-	must(err)
+	must(t, err)
 	_, err = client.Compact(ctx, 400, clientv3.WithCompactPhysical())
-	must(err)
+	must(t, err)
 	// Superseded revisions and tombstones above the compaction are kept.
 	for n := range 100 {
 		_, err := client.Put(ctx, fmt.Sprintf("key/%d", n%10), value(100))
-		must(err)
+		must(t, err)
 	}
 	_, err = client.Delete(ctx, "key/7")
-	must(err)
+	must(t, err)
 }
 
 func TestTestedToEtcdAndBack(t *testing.T) {

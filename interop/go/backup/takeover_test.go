@@ -236,6 +236,9 @@ func TestAnOlderMemberGetsASnapshot(t *testing.T) {
 			if !strings.Contains(older.Log(), "applied snapshot") {
 				t.Error("no snapshot was sent")
 			}
+			// etcd looks at the version of its database only when it starts.
+			must(t, older.Stop())
+			must(t, older.Again())
 		})
 	}
 }
