@@ -155,8 +155,13 @@ pub(crate) const PLAN: &[Plan] = &[
         "another cluster behind the API, and the TCP gateway",
     ),
     impure(
+        "heap",
+        &["base"],
+        "samples allocations, for profiles of the memory",
+    ),
+    impure(
         "server",
-        &["transport", "node", "proxy", "web"],
+        &["transport", "node", "proxy", "web", "heap"],
         "the server as a program: flags and settings, start-up and stop",
     ),
     impure(

@@ -461,5 +461,11 @@ pub const AUDIT_ENTRIES_WAITING_MAX: usize = 10_000;
 /// Bytes of a request to change the level of the log.
 pub const LOG_LEVEL_BYTES_MAX: usize = 1024;
 
+/// The call stacks that a profile of the memory tells apart.
+pub const HEAP_STACKS_MAX: usize = 16_384;
+
+/// The frames of a call stack in a profile of the memory.
+pub const HEAP_STACK_FRAMES_MAX: usize = 64;
+
 /// The longest profile.
 pub const PROFILE_SECONDS_MAX: u64 = 600;

@@ -13,8 +13,6 @@ use tenet_web::Web;
 
 /// The content type of a text.
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
-const PROFILES: &str = "/debug/pprof/";
-const CPU_PROFILE: &str = "/debug/pprof/profile";
 
 /// The pages, as the transport serves them.
 pub(crate) struct ServedPages {
@@ -30,7 +28,7 @@ impl Pages for ServedPages {
         if self.web.is_some() && tenet_web::has(path) {
             return true;
         }
-        path == log_level::PATH || self.profiles && path.starts_with(PROFILES)
+        path == log_level::PATH || self.profiles && path.starts_with(profile::PATH)
     }
 
     fn answer<'a>(&'a self, request: Request<PageBody>, caller: &'a Caller) -> PageResponse<'a> {
@@ -43,22 +41,7 @@ impl Pages for ServedPages {
         if request.uri().path() == log_level::PATH {
             return Box::pin(log_level::answer(request, caller));
         }
-        Box::pin(profile_of(request))
-    }
-}
-
-async fn profile_of(request: Request<PageBody>) -> Response<Full<Bytes>> {
-    if request.uri().path() != CPU_PROFILE {
-        let why = format!("the only profile is {CPU_PROFILE}");
-        return problem(StatusCode::NOT_FOUND, &why);
-    }
-    let taken = match profile::seconds(request.uri().query()) {
-        Ok(seconds) => profile::cpu(seconds).await,
-        Err(why) => return problem(StatusCode::BAD_REQUEST, &why),
-    };
-    match taken {
-        Ok(profile) => response(StatusCode::OK, "application/octet-stream", profile),
-        Err(why) => problem(StatusCode::INTERNAL_SERVER_ERROR, &why),
+        Box::pin(profile::answer(request.uri().clone()))
     }
 }
 

@@ -82,6 +82,10 @@ async fn run(config: &ServerConfig, shows_banner: bool) -> Result<Ending, Vec<En
     let listeners = Listeners::open(config)?;
     let discovered = srv::discover(config).await?;
     let config = discovered.as_ref().unwrap_or(config);
+    if config.enable_pprof {
+        // Before the index is loaded, which is most of the memory.
+        tenet_heap::start();
+    }
     let mut running = Running::start(config, listeners).await?;
     let ending = match running.ready(&mut signals).await? {
         Some(ending) => ending,

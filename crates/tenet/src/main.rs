@@ -3,12 +3,14 @@
 //! `tenet` alone is the server. A copy or a link with the name `etcd`, `etcdctl` or `etcdutl` only
 //! runs that program, so scripts need no change.
 
+use mimalloc::MiMalloc;
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::ExitCode;
+use tenet_heap::Sampled;
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Sampled<MiMalloc> = Sampled(MiMalloc);
 
 /// The programs in this binary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,11 @@
 package metrics
 
 import (
+	"crypto/rand"
 	"net/http"
 	"os/exec"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -30,7 +33,7 @@ func TestAProfileNamesTheFunctionsOfAPut(t *testing.T) {
 	if !strings.Contains(string(said), "run_applier") {
 		t.Errorf("the applier's thread is missing: %s", said)
 	}
-	for url, want := range map[string]int{profile + "?seconds=100000": http.StatusBadRequest, strings.Replace(profile, "profile", "heap", 1): http.StatusNotFound} {
+	for url, want := range map[string]int{profile + "?seconds=100000": http.StatusBadRequest, strings.Replace(profile, "profile", "goroutine", 1): http.StatusNotFound} {
 		answer, err := http.Get(url)
 		if err != nil {
 			t.Fatal(err)
@@ -39,5 +42,28 @@ func TestAProfileNamesTheFunctionsOfAPut(t *testing.T) {
 		if answer.StatusCode != want {
 			t.Errorf("%s: %s", url, answer.Status)
 		}
+	}
+}
+
+func TestAProfileOfTheMemoryShowsTheKeysInTheIndex(t *testing.T) {
+	const keyBytes, mebibytes = 64 << 10, 64
+	member := server.For(t, "--enable-pprof")
+	kv := pb.NewKVClient(server.RawOf(t, member))
+	for range mebibytes << 20 / keyBytes {
+		key := make([]byte, keyBytes)
+		rand.Read(key)
+		if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: key}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	said, err := exec.Command("go", "tool", "pprof", "-symbolize=none", "-top", "-unit=MB", "-nodefraction=0",
+		"-focus=mvcc::index::|mvcc/src/index/", "http://"+member.Address()+"/debug/pprof/heap").CombinedOutput()
+	found := regexp.MustCompile(`(?s)Type: inuse_space.*accounting for (\d+)`).FindSubmatch(said)
+	if err != nil || found == nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	// The estimate has a standard deviation of 6 MiB.
+	if shown, _ := strconv.Atoi(string(found[1])); shown < mebibytes/2 || shown > 2*mebibytes {
+		t.Errorf("the index has %d MiB of keys: %s", mebibytes, said)
 	}
 }

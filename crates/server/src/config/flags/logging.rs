@@ -7,7 +7,7 @@ pub static ENABLE_PPROF: Flag = Flag::new(
     "enable-pprof",
     Kind::Bool,
     "false",
-    "Serve CPU profiles of the server in pprof's format, at /debug/pprof/profile of client URLs.",
+    "Serve profiles of CPU and memory in pprof's format, below /debug/pprof/ of client URLs.",
 )
 .in_file();
 
