@@ -1,5 +1,5 @@
-// Package rolling replaces the members of a cluster one by one by another program, while clients
-// write and watch.
+// Package rolling replaces the members of a cluster one by one by another program, and operates a
+// cluster of both programs, while clients write and watch.
 package rolling
 
 import (
@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	writers = 8
-	// Time between two writes of a writer.
-	pause       = 5 * time.Millisecond
+	writers     = 8
 	callTimeout = 10 * time.Second
 	prefix      = "rolling/"
 )
 
 // load writes numbers through one client and watches them through another. Both know all members.
 type load struct {
+	// Time between two writes of a writer.
+	pause time.Duration
+	// The revision of the last event that the watch has reported.
+	watched  atomic.Int64
 	answered atomic.Int64
 	begun    [writers]atomic.Int64
 	stop     context.CancelFunc
@@ -39,9 +41,9 @@ type load struct {
 }
 
 // begin starts the load. It goes on until end.
-func begin(writes, watches *clientv3.Client) *load {
+func begin(writes, watches *clientv3.Client, pause time.Duration) *load {
 	ctx, stop := context.WithCancel(context.Background())
-	l := &load{stop: stop}
+	l := &load{pause: pause}
 	watched, endWatch := context.WithCancel(context.Background())
 	l.watching.Go(func() { l.watch(watched, watches) })
 	for writer := range writers {
@@ -51,7 +53,7 @@ func begin(writes, watches *clientv3.Client) *load {
 		stop()
 		l.writing.Wait()
 		// What was written last may still be on its way.
-		for deadline := time.Now().Add(callTimeout); l.missing() > 0 && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(callTimeout); l.check() != nil && time.Now().Before(deadline); {
 			time.Sleep(10 * time.Millisecond)
 		}
 		endWatch()
@@ -75,13 +77,13 @@ func (l *load) write(ctx context.Context, client *clientv3.Client, writer int) {
 			l.errors = append(l.errors, fmt.Sprintf("after %v: %v", time.Since(since).Round(time.Millisecond), err))
 		}
 		l.lock.Unlock()
-		time.Sleep(pause)
+		time.Sleep(l.pause)
 	}
 }
 
 // watch goes on after the last event if a watch is canceled, as any program has to.
 func (l *load) watch(ctx context.Context, client *clientv3.Client) {
-	for next := int64(1); ctx.Err() == nil; time.Sleep(pause) {
+	for next := int64(1); ctx.Err() == nil; time.Sleep(l.pause) {
 		for answer := range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(next)) {
 			next = l.note(answer, next)
 		}
@@ -96,6 +98,7 @@ func (l *load) note(answer clientv3.WatchResponse, next int64) int64 {
 		writer, _ := strconv.Atoi(strings.TrimPrefix(string(event.Kv.Key), prefix))
 		number, _ := strconv.Atoi(string(event.Kv.Value))
 		l.seen[writer] = append(l.seen[writer], number)
+		l.watched.Store(event.Kv.ModRevision)
 		next = event.Kv.ModRevision + 1
 	}
 	return next
@@ -121,34 +124,35 @@ func (l *load) failures() []string {
 	return slices.Clone(l.errors)
 }
 
-// missing returns how many acknowledged numbers the watch has not reported.
-func (l *load) missing() int {
-	l.lock.Lock()
-	defer l.lock.Unlock()
-	missing := 0
-	for writer, written := range l.written {
-		for _, number := range written {
-			if _, found := slices.BinarySearch(l.seen[writer], number); !found {
-				missing++
-			}
-		}
-	}
-	return missing
+// reported returns the acknowledged numbers of a writer as the watch has reported them. A write that
+// failed may take effect at any later time, so it has no place in the order.
+func (l *load) reported(writer int) []int {
+	return slices.DeleteFunc(slices.Clone(l.seen[writer]), func(number int) bool {
+		_, acknowledged := slices.BinarySearch(l.written[writer], number)
+		return !acknowledged
+	})
 }
 
-// end stops the load and returns what is wrong with the events: each acknowledged write must be
-// reported once, in order.
-func (l *load) end() error {
-	l.stop()
-	if missing := l.missing(); missing > 0 {
-		return fmt.Errorf("%d acknowledged writes were not reported", missing)
-	}
-	for writer, seen := range l.seen {
-		for i := 1; i < len(seen); i++ {
-			if seen[i] <= seen[i-1] {
-				return fmt.Errorf("writer %d: %d was reported after %d", writer, seen[i], seen[i-1])
+// check returns what is wrong with the events: each acknowledged write must be reported once, in
+// order.
+func (l *load) check() error {
+	l.lock.Lock()
+	defer l.lock.Unlock()
+	for writer, written := range l.written {
+		if reported := l.reported(writer); !slices.Equal(reported, written) {
+			at := 0
+			for at < min(len(reported), len(written)) && reported[at] == written[at] {
+				at++
 			}
+			return fmt.Errorf("writer %d: after %d equal ones, %v were acknowledged and %v reported", writer, at,
+				written[at:min(at+5, len(written))], reported[at:min(at+5, len(reported))])
 		}
 	}
 	return nil
+}
+
+// end stops the load and checks its events.
+func (l *load) end() error {
+	l.stop()
+	return l.check()
 }

@@ -1,12 +1,14 @@
 package rolling
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,24 +26,27 @@ const defaultPause = 500 * time.Millisecond
 // own data, and back. It prints a line for each step.
 func TestMembersAreReplacedUnderLoad(t *testing.T) {
 	t.Setenv("ETCD_VERIFY", "all")
-	t.Run("plain", func(t *testing.T) { replaceAll(t, server.Options{}, false) })
-	t.Run("TLS and users", func(t *testing.T) { replaceAll(t, secured(t), true) })
+	t.Run("plain", func(t *testing.T) { replaceAll(t, server.Etcd(t), server.Options{}, false) })
+	t.Run("TLS and users", func(t *testing.T) { replaceAll(t, server.Etcd(t), secured(t), true) })
+	t.Run("etcd 3.6", func(t *testing.T) { replaceAll(t, olderEtcd(t), server.Options{}, false) })
 }
 
-func replaceAll(t *testing.T, options server.Options, users bool) {
+func replaceAll(t *testing.T, etcd string, options server.Options, users bool) {
 	tested, err := server.Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	etcd := server.Etcd(t)
 	c := server.ClusterWith(t, []string{etcd, etcd, etcd}, options)
 	user := clientv3.Config{}
 	if users {
 		user = addUsers(t, c)
 	}
 	admin := clientFor(t, c, options, user)
-	l := begin(clientFor(t, c, options, user), clientFor(t, c, options, user))
+	l := begin(clientFor(t, c, options, user), clientFor(t, c, options, user), 5*time.Millisecond)
 	for _, program := range []string{tested, etcd} {
+		if release(program) == "3.6" {
+			downgrade(t, c, admin)
+		}
 		for step, at := range leaderLast(t, c, admin) {
 			before := len(l.failures())
 			if step == 2 {
@@ -59,7 +64,7 @@ func replaceAll(t *testing.T, options server.Options, users bool) {
 			if etcdLed := program == tested && step == 2; len(failed) > 0 && !etcdLed {
 				t.Errorf("requests have failed: %q", failed)
 			}
-			time.Sleep(pauseFrom(t))
+			time.Sleep(durationFrom(t, "ROLLING_PAUSE", defaultPause))
 		}
 	}
 	if err := l.end(); err != nil {
@@ -74,8 +79,8 @@ func replace(t *testing.T, member *server.Server, program, tested string) time.D
 	if err := member.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if program != tested {
-		command := exec.Command(tested, "util", "migrate", "--data-dir", member.DataFolder(), "--to", "etcd-3.7")
+	if member.Program() == tested && program != tested {
+		command := exec.Command(tested, "util", "migrate", "--data-dir", member.DataFolder(), "--to", "etcd-"+release(program))
 		if said, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, said)
 		}
@@ -121,16 +126,77 @@ func moveLeader(t *testing.T, c *server.Cluster, leader *clientv3.Client, at int
 	}
 }
 
-func pauseFrom(t *testing.T) time.Duration {
-	text := os.Getenv("ROLLING_PAUSE")
+// olderEtcd returns the path of etcd 3.6.
+func olderEtcd(t *testing.T) string {
+	t.Helper()
+	for _, path := range strings.Fields(os.Getenv("OLDER")) {
+		if release(path) == "3.6" {
+			return path
+		}
+	}
+	t.Fatal("OLDER does not name etcd 3.6: set it to the path of etcd-3.6.X")
+	return ""
+}
+
+// release returns the minor version of a program, by its name.
+func release(program string) string {
+	if strings.HasPrefix(filepath.Base(program), "etcd-3.6.") {
+		return "3.6"
+	}
+	return "3.7"
+}
+
+// downgrade lowers the version of a cluster from 3.7 to 3.6.
+func downgrade(t *testing.T, c *server.Cluster, admin *clientv3.Client) {
+	t.Helper()
+	awaitVersion(t, c, admin, "3.7.0")
+	server.Eventually(t, "no downgrade", func() error {
+		if _, err := admin.Downgrade(briefly(t), clientv3.DowngradeEnable, "3.6"); err != nil {
+			// An earlier call may have taken effect after it failed.
+			return hasVersion(t, c, admin, "3.6.0")
+		}
+		return nil
+	})
+	awaitVersion(t, c, admin, "3.6.0")
+}
+
+// awaitVersion waits until all members have a storage version.
+func awaitVersion(t *testing.T, c *server.Cluster, admin *clientv3.Client, version string) {
+	t.Helper()
+	server.Eventually(t, "not at "+version, func() error { return hasVersion(t, c, admin, version) })
+}
+
+func hasVersion(t *testing.T, c *server.Cluster, admin *clientv3.Client, version string) error {
+	for at, member := range c.Members {
+		status, err := admin.Status(briefly(t), member.Endpoint())
+		if err != nil {
+			return err
+		}
+		if status.StorageVersion != version {
+			return fmt.Errorf("member %d: %v", at, status)
+		}
+	}
+	return nil
+}
+
+// briefly returns the context for one call.
+func briefly(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// durationFrom returns the duration in an environment variable, if it is set.
+func durationFrom(t *testing.T, variable string, otherwise time.Duration) time.Duration {
+	text := os.Getenv(variable)
 	if text == "" {
-		return defaultPause
+		return otherwise
 	}
-	pause, err := time.ParseDuration(text)
+	duration, err := time.ParseDuration(text)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", variable, err)
 	}
-	return pause
+	return duration
 }
 
 // secured returns the flags for TLS with clients and between members.
@@ -191,19 +257,23 @@ func equalHash(t *testing.T, c *server.Cluster, client *clientv3.Client) uint32 
 	t.Helper()
 	var hash uint32
 	server.Eventually(t, "all members have the same hash", func() error {
-		now, err := client.Get(t.Context(), "nothing")
+		now, err := client.Get(briefly(t), "nothing")
 		if err != nil {
 			return err
 		}
+		var compacted int64
 		for at, member := range c.Members {
-			own, err := client.HashKV(t.Context(), member.Endpoint(), now.Header.Revision)
+			own, err := client.HashKV(briefly(t), member.Endpoint(), now.Header.Revision)
 			if err != nil {
 				return err
+			}
+			if at > 0 && own.CompactRevision != compacted {
+				return fmt.Errorf("member %d is compacted at %d, not %d", at, own.CompactRevision, compacted)
 			}
 			if at > 0 && own.Hash != hash {
 				t.Fatalf("at revision %d, member %d has the hash %d, not %d", now.Header.Revision, at, own.Hash, hash)
 			}
-			hash = own.Hash
+			hash, compacted = own.Hash, own.CompactRevision
 		}
 		return nil
 	})

@@ -168,6 +168,9 @@ func (s *Server) PeerAddress() string { return s.peer }
 // Folder returns the folder with the data and the log.
 func (s *Server) Folder() string { return s.options.Folder }
 
+// Program returns the program of the last start, or what SetBinary has set since.
+func (s *Server) Program() string { return s.options.Binary }
+
 // SetBinary sets the program that the next start runs.
 func (s *Server) SetBinary(path string) { s.options.Binary = path }
 
