@@ -7,11 +7,13 @@
 //! The results are kept as JSON in `docs/benchmarks/`, and `docs/benchmarks.md` is generated only
 //! from those files.
 
+mod costs;
 mod measure;
 mod render;
 mod scenario;
 mod server;
 mod store;
+mod threads;
 mod users;
 mod watched;
 
@@ -36,10 +38,10 @@ usage: cargo xtask compare [options]
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
-                  cluster-leases, store, short, big-reads, many, users or json; store and short
-                  need root, for memory cgroups and cold files
+                  cluster-leases, store, short, big-reads, many, users, json, costs or threads;
+                  store and short need root, for memory cgroups and cold files
   --rounds N      rounds (5), at least 3 for results that are kept
-  --keys N        number of keys in the groups store, short, big-reads and many, for a slow machine
+  --keys N        number of keys in the groups store, short, big-reads, many and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";
@@ -136,12 +138,12 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
 
 /// Runs all rounds of a group, and returns the new contents of its file.
 fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value, Failure> {
+    let bench = Bench::new(&options.bench, options.quick, options.keys);
     let contenders = [
         Contender::new(Kind::Tenet, vec![options.tenet.display().to_string()]),
         Contender::new(Kind::Etcd, vec![options.etcd.display().to_string()]),
-        Contender::new(Kind::Floor, options.bench.clone()),
+        bench.floor(),
     ];
-    let bench = Bench::new(&options.bench, options.quick, options.keys);
     let kept = kept_before(repo, options, group)?;
     let mut runs = kept
         .as_ref()

@@ -89,7 +89,7 @@ impl Bound {
     }
 }
 
-/// Dispatches the two methods.
+/// Dispatches the methods.
 #[derive(Clone)]
 struct Service {
     put: PutNothing,
@@ -117,6 +117,11 @@ impl tower::Service<http::Request<Body>> for Service {
                 let codec = ProstCodec::<RangeResponse, RangeRequest>::default();
                 Box::pin(async move { Ok(Grpc::new(codec).unary(range, request).await) })
             }
+            // So it can be the collector of a server whose tracing is measured.
+            "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => {
+                let codec = ProstCodec::<(), ()>::default();
+                Box::pin(async move { Ok(Grpc::new(codec).unary(DropSpans, request).await) })
+            }
             path => {
                 let status = tonic::Status::unimplemented(format!(
                     "the floor server only has Put and Range, not {path}"
@@ -135,6 +140,17 @@ fn header() -> Option<ResponseHeader> {
         revision: 1_000_000,
         raft_term: 2,
     })
+}
+
+struct DropSpans;
+
+impl UnaryService<()> for DropSpans {
+    type Response = ();
+    type Future = future::Ready<Result<tonic::Response<()>, tonic::Status>>;
+
+    fn call(&mut self, _: tonic::Request<()>) -> Self::Future {
+        future::ready(Ok(tonic::Response::new(())))
+    }
 }
 
 #[derive(Clone)]

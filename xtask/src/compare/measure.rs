@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::server::{CLIENT_CORE, Server};
+use super::server::{CLIENT_CORE, Contender, Kind, Server};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -27,6 +27,11 @@ impl Bench {
             quick,
             keys,
         }
+    }
+
+    /// Its empty server.
+    pub(super) fn floor(&self) -> Contender {
+        Contender::new(Kind::Floor, self.command.clone())
     }
 
     /// The number of keys, which is `usual` unless options say otherwise.

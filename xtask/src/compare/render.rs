@@ -6,6 +6,7 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::scenario::GROUPS;
+use super::threads::THREADS;
 use crate::repo::Repo;
 use crate::{Failure, say};
 
@@ -107,10 +108,6 @@ const PER_KEY_AGAIN: Figure = finding(
     "/findings/memory_per_key_after_start_bytes",
 );
 
-const TOKEN_COST: Figure = finding(
-    "server CPU over that without users",
-    "/findings/cpu_over_without",
-);
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
 
@@ -153,8 +150,6 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.contains("kept alive") => &[LOST, CPU, P99],
         scenario if scenario.starts_with("pages") => &[P50, P999, SLOWEST],
         scenario if scenario.ends_with("1 client") => &[P50, P99, CPU],
-        scenario if scenario.contains("without users") => &[CPU],
-        scenario if scenario.contains("with a token") => &[CPU, TOKEN_COST],
         scenario if scenario.contains("with JSON") => &[CPU, JSON_COST, THROUGHPUT, P50, P99],
         scenario if scenario.contains("log in at once") => &[ALL_ANSWERED, THROUGHPUT],
         scenario if scenario.starts_with("gets of a user") => &[P50, P99],
@@ -189,7 +184,7 @@ Each figure is the median over the rounds, with the smallest and the largest in 
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet's own transport stands on `h2` alone, so Tenet can cost less.
 The ratio is Tenet's median over etcd's.
 A run with errors shows how many operations failed, as a part of all.
-In the group `users`, runs with and without a token take turns on one server; logins at once come from a connection each; and wrong passwords are all different.
+In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
 ";
 
@@ -213,7 +208,71 @@ fn section(raw: &Value) -> String {
     if let Some(keys) = raw["keys"].as_u64() {
         let _ = writeln!(text, "Taken with {keys} keys (`--keys`).\n");
     }
-    text += "| scenario | figure | tenet | etcd | empty tonic server | ratio |\n|---|---|---|---|---|---|\n";
+    text += &match raw["group"].as_str() {
+        Some("costs") => costs_table(raw),
+        Some("threads") => threads_table(raw),
+        _ => servers_table(raw),
+    };
+    text + "\n"
+}
+
+const COSTS: &str = "\
+A server with the feature and one without run at the same time on one core, each with 8 connections x 1,000 clients over 10,000 keys, so that both have the same changes in the speed of the machine.
+The first row compares two equal servers.
+
+| scenario | more server CPU per operation, %: mean ± standard error | median |
+|---|---|---|
+";
+
+fn costs_table(raw: &Value) -> String {
+    let mut text = COSTS.to_owned();
+    for (scenario, runs) in by_scenario(raw) {
+        let added = || findings(&runs, "cpu_added_percent");
+        let count = added().count() as f64;
+        let mean = added().sum::<f64>() / count;
+        let squares: f64 = added().map(|one| (one - mean).powi(2)).sum();
+        let error = (squares / (count - 1.0) / count).sqrt();
+        let median = cell(Spread::of(added()));
+        let _ = writeln!(text, "| {scenario} | {mean:+.1} ± {error:.1} | {median} |");
+    }
+    text
+}
+
+const BY_THREAD: &str = "\
+CPU time of each thread of one member in us per operation, from `/proc/PID/task/*/schedstat`, with random keys; a batch has at most one request of each client.
+More cores help the workers. Each other thread works alone, so the slowest of them sets the ceiling, in thousands of operations a second: a computed limit, not a measured rate.
+";
+
+fn threads_table(raw: &Value) -> String {
+    let columns = [&THREADS[..], &["ceiling"]].concat();
+    let (names, rule) = (columns.join(" | "), "---|".repeat(columns.len()));
+    let mut text = format!("{BY_THREAD}\n| scenario | {names} |\n|---|{rule}\n");
+    for (scenario, runs) in by_scenario(raw) {
+        let cells = columns
+            .iter()
+            .map(|name| cell(Spread::of(findings(&runs, name))));
+        let _ = writeln!(
+            text,
+            "| {scenario} | {} |",
+            cells.collect::<Vec<_>>().join(" | ")
+        );
+    }
+    text
+}
+
+/// One finding of all runs of a scenario.
+fn findings(runs: &Runs<'_>, name: &str) -> impl Iterator<Item = f64> {
+    runs.values()
+        .flatten()
+        .filter_map(move |report| report["findings"][name].as_f64())
+}
+
+fn cell(spread: Option<Spread>) -> String {
+    spread.map_or("–".into(), |spread| spread.to_string())
+}
+
+fn servers_table(raw: &Value) -> String {
+    let mut text = "| scenario | figure | tenet | etcd | empty tonic server | ratio |\n|---|---|---|---|---|---|\n".to_owned();
     for (scenario, runs) in by_scenario(raw) {
         for figure in figures_of(scenario) {
             text += &row(scenario, figure, &runs);
@@ -223,7 +282,6 @@ fn section(raw: &Value) -> String {
     if let Some(kept) = throughput_kept(raw) {
         text += &kept;
     }
-    text.push('\n');
     text
 }
 
@@ -267,13 +325,12 @@ fn row(scenario: &str, figure: &Figure, runs: &Runs<'_>) -> String {
         }
         _ => "–".into(),
     };
-    let show = |spread: Option<Spread>| spread.map_or("–".into(), |spread| spread.to_string());
     format!(
         "| {scenario} | {} | {} | {} | {} | {ratio} |\n",
         figure.name,
-        show(tenet),
-        show(etcd),
-        show(floor)
+        cell(tenet),
+        cell(etcd),
+        cell(floor)
     )
 }
 

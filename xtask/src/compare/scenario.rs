@@ -4,9 +4,8 @@ use serde_json::{Value, json};
 
 use super::measure::Bench;
 use super::server::{Contender, Kind, Server};
-use super::store;
-use super::users;
 use super::watched::Memory;
+use super::{costs, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -94,6 +93,16 @@ pub(super) const GROUPS: &[Group] = &[
         name: "json",
         kinds: BOTH,
         run: json_puts,
+    },
+    Group {
+        name: "costs",
+        kinds: &[Kind::Tenet],
+        run: costs::costs,
+    },
+    Group {
+        name: "threads",
+        kinds: &[Kind::Tenet],
+        run: threads::threads,
     },
 ];
 

@@ -83,6 +83,14 @@ impl Contender {
         Contender { kind, command }
     }
 
+    /// The same program with more flags.
+    pub(super) fn with_flags(&self, flags: &str) -> Contender {
+        let mut with = self.clone();
+        with.command
+            .extend(flags.split_whitespace().map(str::to_owned));
+        with
+    }
+
     /// The path of the program.
     pub(super) fn program(&self) -> &str {
         &self.command[0]
@@ -124,7 +132,7 @@ impl Contender {
             "target/compare/{}-{}-{}",
             self.kind.name(),
             process::id(),
-            place.name
+            place.client
         ));
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).map_err(|source| Failure::File {

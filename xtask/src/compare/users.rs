@@ -1,10 +1,7 @@
-//! Measures users: what a token costs every call, what wrong passwords cost others, and how fast
-//! many clients log in at once.
+//! Measures users: what wrong passwords cost others, and how fast many clients log in at once.
 
 use std::thread;
 use std::time::Duration;
-
-use serde_json::Value;
 
 use super::measure::Bench;
 use super::scenario::Measured;
@@ -12,11 +9,10 @@ use super::server::{Contender, Kind, Server};
 use crate::Failure;
 use crate::repo::Repo;
 
-const ROOT: &str = "--user root:secret-of-root";
 /// May read and write all keys of the load generator, which begin with a digit.
-const USER: &str = "--user ann:secret-of-ann";
+pub(super) const USER: &str = "--user ann:secret-of-ann";
 
-/// Creates users and a role, while authentication is disabled.
+/// Creates users and a role, and enables authentication.
 const SETUP: &[&str] = &[
     "user add root:secret-of-root",
     "user grant-role root root",
@@ -26,21 +22,7 @@ const SETUP: &[&str] = &[
     "user grant-role ann app",
     "user add crowd:secret-of-crowd",
     "user grant-role crowd app",
-];
-
-/// The calls whose cost is compared: the scenario without users, the one with a token, and the
-/// arguments of the load generator.
-const CALLS: [(&str, &str, &str); 2] = [
-    (
-        "put without users, 8 connections x 1,000 clients",
-        "put with a token, 8 connections x 1,000 clients",
-        "put --val-size 256",
-    ),
-    (
-        "get without users, 8 connections x 1,000 clients",
-        "get with a token, 8 connections x 1,000 clients",
-        "range",
-    ),
+    "auth enable",
 ];
 
 /// Runs all measurements. The logins get a server of their own, because etcd is still busy with the
@@ -51,53 +33,20 @@ pub(super) fn users(
     bench: &Bench,
 ) -> Result<Vec<Measured>, Failure> {
     let server = start(repo, contender, bench)?;
-    let mut measured = Vec::new();
-    for call in &CALLS {
-        measured.extend(cost_of_token(&server, bench, call)?);
-    }
-    bench.client(&server, "auth enable")?;
-    measured.extend(wrong_passwords(&server, bench)?);
+    let mut measured = wrong_passwords(&server, bench)?;
     drop(server);
     let server = start(repo, contender, bench)?;
-    bench.client(&server, "auth enable")?;
     measured.push(logins(&server, bench)?);
     Ok(measured)
 }
 
-/// Starts a server with users, and authentication disabled.
-fn start(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Server, Failure> {
+/// Starts a server with users.
+pub(super) fn start(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Server, Failure> {
     let server = contender.start(repo)?;
     for words in SETUP {
         bench.client(&server, words)?;
     }
     Ok(server)
-}
-
-/// Measures a call without users, twice with a token, and again without, so that a machine that
-/// becomes slower or faster favours neither. Each run with a token is compared with the one beside
-/// it.
-fn cost_of_token(
-    server: &Server,
-    bench: &Bench,
-    (without, with, words): &(&'static str, &'static str, &str),
-) -> Result<Vec<Measured>, Failure> {
-    let time = if bench.quick { "1s" } else { "5s" };
-    let words = format!("{words} --conns 8 --clients 1000 --duration {time} --warm-up 1s");
-    let first = bench.run(server, &words)?;
-    bench.client(server, "auth enable")?;
-    let tokens = [(); 2].map(|()| bench.run(server, &format!("{words} {USER}")));
-    bench.client(server, &format!("{ROOT} auth disable"))?;
-    let plain = [first, bench.run(server, &words)?];
-    let cpu = |report: &Value| report["server_cpu_us_per_answer"].as_f64().unwrap_or(0.0);
-    let mut measured = Vec::new();
-    for (plain, token) in plain.into_iter().zip(tokens) {
-        let mut token = token?;
-        token["findings"]["cpu_over_without"] = (cpu(&token) / cpu(&plain)).into();
-        for (scenario, report) in [(*without, plain), (*with, token)] {
-            measured.push(Measured { scenario, report });
-        }
-    }
-    Ok(measured)
 }
 
 /// Measures how long clients with a connection each take to log in, all at the same moment.
