@@ -12,6 +12,9 @@ use crate::repo::Repo;
 use crate::{Failure, say};
 use std::env;
 
+/// The oldest C library that a portable binary runs with: that of RHEL 7, and the oldest that Rust
+/// supports.
+const GLIBC_MIN: &str = "2.17";
 /// The directory of the files, relative to the repository.
 const FOLDER: &str = "target/dist";
 const BINARY: &str = "tenet";
@@ -20,13 +23,53 @@ const PARTS: &str = "tenet.cdx.json";
 const SUMS: &str = "SHA256SUMS";
 
 /// Runs `cargo xtask dist`.
-pub(crate) fn run(repo: &Repo, _: &[String]) -> Result<(), Failure> {
-    let build = ["build", "--locked", "--profile", "dist", "--bin", BINARY];
-    repo.output_with(".", env!("CARGO"), build, &same_everywhere(repo))?;
-    let link = format!("--add-gnu-debuglink={SYMBOLS}");
-    repo.output(FOLDER, "objcopy", ["--only-keep-debug", BINARY, SYMBOLS])?;
-    repo.output(FOLDER, "objcopy", ["--strip-debug", &link, BINARY])?;
+pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
+    match args {
+        [] => {
+            build(repo, &["build"])?;
+            pack(repo, FOLDER)
+        }
+        [flag] if flag == "--portable" => portable(repo),
+        _ => Err(Failure::Text("usage: cargo xtask dist [--portable]".into())),
+    }
+}
+
+/// Builds with Zig as the C compiler and linker, which has the symbols of every version of glibc.
+fn portable(repo: &Repo) -> Result<(), Failure> {
+    if let Err(why) = repo.output(".", "cargo-zigbuild", ["--version"]) {
+        return Err(Failure::Text(format!(
+            "{why}; install it with `pip install -r packaging/zig.txt`"
+        )));
+    }
+    let target = format!("{}-unknown-linux-gnu", env::consts::ARCH);
+    build(
+        repo,
+        &["zigbuild", "--target", &format!("{target}.{GLIBC_MIN}")],
+    )?;
+    pack(repo, &format!("target/{target}/dist"))
+}
+
+fn build(repo: &Repo, command: &[&str]) -> Result<(), Failure> {
+    let words = command
+        .iter()
+        .chain(&["--locked", "--profile", "dist", "--bin", BINARY]);
+    repo.output_with(".", env!("CARGO"), words, &same_everywhere(repo))
+        .map(drop)
+}
+
+/// Writes all files from the binary that cargo has put into the folder `built`.
+fn pack(repo: &Repo, built: &str) -> Result<(), Failure> {
     repo.write(&format!("{FOLDER}/{PARTS}"), &parts::list(repo, BINARY)?)?;
+    let built = repo.path(built).join(BINARY).display().to_string();
+    let link = format!("--add-gnu-debuglink={SYMBOLS}");
+    repo.output(FOLDER, "objcopy", ["--only-keep-debug", &built, SYMBOLS])?;
+    // Not in place: the binary may be a hard link to the file that cargo keeps for the next run.
+    repo.output(
+        FOLDER,
+        "objcopy",
+        ["--strip-debug", &link, &built, "stripped"],
+    )?;
+    repo.output(FOLDER, "mv", ["stripped", BINARY])?;
     let sums = repo.output(FOLDER, "sha256sum", [BINARY, SYMBOLS, PARTS])?;
     repo.write(&format!("{FOLDER}/{SUMS}"), &sums)?;
     for name in [BINARY, SYMBOLS, PARTS, SUMS] {

@@ -59,7 +59,7 @@ const CHORES: &[Chore] = &[
     ),
     (
         "dist",
-        "build the binary to ship, with its symbols in a file beside it",
+        "build the binary to ship, with its symbols beside it (--portable: for any Linux)",
         dist::run,
     ),
     (
