@@ -1,9 +1,10 @@
-// Builds all pages of the console. The server embeds dist/ and serves it below /lab/.
+// Builds the lab and the console. The server embeds dist/ and serves it below /lab/, and
+// console.html at /console/.
 import { readFileSync } from "node:fs";
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 import { defineConfig, type Plugin } from "vite";
 
-// The server for /lab/api during development: `tenet`, or `tenet lab`.
+// The server for /lab/api and /v3 during development: `tenet`, or `tenet lab`.
 const server = process.env.TENET ?? "http://127.0.0.1:2379";
 
 /** Adds the license of the font, which must be distributed with it. */
@@ -21,6 +22,11 @@ export default defineConfig({
   base: "/lab/",
   plugins: [svelte(), fontLicence()],
   // Inlining is off, since the content security policy allows only files of this origin.
-  build: { target: "es2022", assetsInlineLimit: 0, modulePreload: { polyfill: false } },
-  server: { proxy: { "/lab/api": server } },
+  build: {
+    target: "es2022",
+    assetsInlineLimit: 0,
+    modulePreload: { polyfill: false },
+    rolldownOptions: { input: ["index.html", "console.html"] },
+  },
+  server: { proxy: { "/lab/api": server, "/v3": { target: server, ws: true } } },
 });

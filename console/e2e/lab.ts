@@ -1,11 +1,11 @@
 // Starts a lab and a browser for the tests: `tenet lab` and Chromium, on this machine.
 //
-// TENET is the path of the server's binary (default: ../target/ci/tenet). LAB_URL is the address of
-// a lab that runs already. CHROMIUM is the path of the browser (default: Debian's).
+// LAB_URL is the address of a lab that runs already.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import { chromium, type Browser, type BrowserContextOptions, type Page } from "playwright-core";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { faultsOf, launch, TENET } from "./browser.ts";
 
 export interface Lab {
   url: string;
@@ -14,12 +14,9 @@ export interface Lab {
 }
 
 export async function startLab(): Promise<Lab> {
-  const server = process.env.LAB_URL ? null : startServer(process.env.TENET ?? "../target/ci/tenet");
+  const server = process.env.LAB_URL ? null : startServer(TENET);
   const url = process.env.LAB_URL ?? (await server!.url);
-  const browser = await chromium.launch({
-    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox"],
-  });
+  const browser = await launch();
   return {
     url,
     browser,
@@ -48,11 +45,7 @@ export async function openPage(lab: Lab, hash = "", options: BrowserContextOptio
   const context = await lab.browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
   const page = await context.newPage();
   page.setDefaultTimeout(15_000);
-  const faults: string[] = [];
-  const origin = new URL(lab.url).origin;
-  page.on("pageerror", (error) => faults.push(String(error)));
-  page.on("console", (message) => message.type() === "error" && faults.push(message.text()));
-  page.on("request", (request) => new URL(request.url()).origin !== origin && faults.push(request.url()));
+  const faults = faultsOf(page, lab.url);
   await page.goto(lab.url + hash);
   return { page, faults };
 }

@@ -1,13 +1,10 @@
 // Tests the page with a mouse, with a keyboard, on a phone, with a bad link and with a bad
 // connection.
 
-import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { audit } from "./browser.ts";
 import { numberOf, openPage, startLab, type Lab } from "./lab.ts";
-
-const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 let lab: Lab;
 beforeAll(async () => void (lab = await startLab()));
@@ -235,14 +232,7 @@ test.each([
   await page.locator(member(1)).waitFor();
   const found: string[] = [];
   const check = async (where: string) => {
-    await page.evaluate(axe);
-    const serious = await page.evaluate(async () => {
-      const { axe } = globalThis as unknown as { axe: typeof import("axe-core") };
-      const { violations } = await axe.run();
-      return violations
-        .filter(({ impact }) => impact === "serious" || impact === "critical")
-        .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html.slice(0, 150)).join(" | ")}`);
-    });
+    const serious = (await audit(page)).filter((text) => /^(serious|critical)/.test(text));
     found.push(...serious.map((text) => `${where}: ${text}`));
   };
   await check("beginning");

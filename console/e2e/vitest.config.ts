@@ -1,14 +1,33 @@
-// Configures the tests that need a real browser and server (see e2e/lab.ts).
+// Configures the tests that need a real browser and server (see lab.ts and console/harness.ts).
 import { defineConfig } from "vitest/config";
+
+// The scripts for pictures and figures set ONLY to their own file.
+const only = process.env.ONLY;
 
 export default defineConfig({
   test: {
-    // `npm run pictures` and `npm run figures` set ONLY to their own file.
-    include: [process.env.ONLY ?? "e2e/*.test.ts"],
     maxConcurrency: 4,
     // Files run one after the other, since they share one browser, one server and two processors.
     fileParallelism: false,
     testTimeout: 90_000,
     hookTimeout: 60_000,
+    projects: [
+      {
+        extends: true,
+        test: { name: "lab", include: [only ?? "e2e/*.test.ts"], exclude: ["e2e/console/**"] },
+      },
+      {
+        extends: true,
+        test: {
+          name: "console",
+          include: [only ?? "e2e/console/*.test.ts"],
+          exclude: ["e2e/*.ts"],
+          globalSetup: "e2e/console/setup.ts",
+          testTimeout: 240_000,
+          hookTimeout: 120_000,
+          expect: { poll: { timeout: 30_000 } },
+        },
+      },
+    ],
   },
 });

@@ -1,0 +1,41 @@
+// What the tests of all pages share: Chromium, the faults of a page, and its audit by axe.
+//
+// TENET is the path of the server's binary, and CHROMIUM that of the browser.
+
+import axe from "axe-core";
+import { chromium, type Browser, type Page } from "playwright-core";
+
+export const TENET = process.env.TENET ?? "../target/ci/tenet";
+
+export function launch(): Promise<Browser> {
+  return chromium.launch({
+    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+    args: ["--no-sandbox"],
+  });
+}
+
+/** A list that collects the errors of a page, and its requests to other origins than that of `url`. */
+export function faultsOf(page: Page, url: string): string[] {
+  const faults: string[] = [];
+  const { origin } = new URL(url);
+  page.on("pageerror", (error) => faults.push(String(error)));
+  page.on(
+    "console",
+    (message) => message.type() === "error" && faults.push(`${message.text()} at ${message.location().url}`),
+  );
+  page.on("request", (request) => new URL(request.url()).origin !== origin && faults.push(request.url()));
+  return faults;
+}
+
+/** All that axe finds, each beginning with its impact. */
+export async function audit(page: Page): Promise<string[]> {
+  if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(axe.source);
+  return page.evaluate(async () => {
+    const loaded = (globalThis as unknown as { axe: typeof axe }).axe;
+    const { violations } = await loaded.run({ resultTypes: ["violations"] });
+    return violations.map(
+      ({ impact, id, nodes }) =>
+        `${impact} ${id}: ${nodes.map(({ html }) => html.slice(0, 150)).join(" | ")}`,
+    );
+  });
+}

@@ -1,0 +1,117 @@
+// Calls to the member that served the page: unary, streamed over HTTP, or over a WebSocket.
+//
+// The token is only in this module's memory. No cookie has it, so another site cannot make the
+// browser send it.
+
+import { ApiError, isAbort, needsLogin, UNKNOWN, unreachable } from "./errors.ts";
+
+interface Failure {
+  code?: number;
+  message?: string;
+}
+
+let token = "";
+let awaitLogin: (() => Promise<void>) | undefined;
+
+/** Sets what to wait for when a call needs a new token. The call is repeated afterwards. */
+export function onLoginNeeded(wait: () => Promise<void>) {
+  awaitLogin = wait;
+}
+
+export async function authenticate(name: string, password: string) {
+  const response = await post("auth/authenticate", { name, password }, "");
+  token = ((await response.json()) as { token: string }).token;
+}
+
+/** Calls the method at `/v3/<path>`. */
+export async function call<Response>(path: string, request: object = {}, signal?: AbortSignal) {
+  const response = await postAsUser(path, request, signal);
+  return (await response.json().catch(disconnected)) as Response;
+}
+
+/** Calls a method with a stream of responses. The member sends only as fast as they are taken. */
+export async function* stream<Response>(path: string, request: object, signal?: AbortSignal) {
+  const response = await postAsUser(path, request, signal);
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  try {
+    for (let rest = ""; ;) {
+      const { done, value } = await reader.read().catch(disconnected);
+      const lines = (value ?? "\n").split("\n");
+      lines[0] = rest + lines[0];
+      rest = lines.pop()!;
+      for (const line of lines) if (line) yield resultOf<Response>(line);
+      if (done) return;
+    }
+  } finally {
+    // This fails only for a stream whose error was thrown above.
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** As `stream`, for calls that stay open: a WebSocket takes none of the browser's six connections. */
+export async function* socket<Response>(path: string, request: object, signal?: AbortSignal) {
+  signal?.throwIfAborted();
+  const url = `${location.origin.replace(/^http/, "ws")}/v3/${path}`;
+  const connection = new WebSocket(url, token ? ["Bearer", token] : []);
+  const lines = new ReadableStream<string>({
+    start(queue) {
+      connection.onopen = () => connection.send(JSON.stringify(request));
+      connection.onmessage = ({ data }) => queue.enqueue(data);
+      connection.onclose = () => queue.close();
+    },
+  }).getReader();
+  const close = () => connection.close();
+  signal?.addEventListener("abort", close);
+  try {
+    for (;;) {
+      const { done, value } = await lines.read();
+      signal?.throwIfAborted();
+      if (done) throw unreachable();
+      yield resultOf<Response>(value);
+    }
+  } finally {
+    signal?.removeEventListener("abort", close);
+    close();
+  }
+}
+
+async function postAsUser(path: string, request: object, signal?: AbortSignal) {
+  for (;;) {
+    const sent = token;
+    try {
+      return await post(path, request, sent, signal);
+    } catch (error) {
+      if (!awaitLogin || !needsLogin(error)) throw error;
+      if (sent === token) await awaitLogin();
+    }
+  }
+}
+
+async function post(path: string, request: object, authorization: string, signal?: AbortSignal) {
+  const response = await fetch(`/v3/${path}`, {
+    method: "POST",
+    headers: { "content-type": "application/json", ...(authorization && { authorization }) },
+    body: JSON.stringify(request),
+    signal: signal ?? null,
+  }).catch(disconnected);
+  if (response.ok) return response;
+  const text = await response.text().catch(disconnected);
+  throw text.startsWith("{")
+    ? errorOf(JSON.parse(text))
+    : new ApiError(UNKNOWN, `HTTP ${response.status}: ${text}`);
+}
+
+function resultOf<Response>(line: string): Response {
+  const message = JSON.parse(line);
+  if (message.result) return message.result;
+  throw errorOf(message);
+}
+
+function errorOf(body: Failure & { error?: Failure }): ApiError {
+  const { code = UNKNOWN, message = "the call failed" } = body.error ?? body;
+  return new ApiError(code, message);
+}
+
+function disconnected(error: unknown): never {
+  throw isAbort(error) ? error : unreachable();
+}

@@ -1,0 +1,71 @@
+// Errors of calls, and for each its cause and remedy in words.
+
+/** The codes of gRPC that the page gives to errors of its own. */
+export const UNKNOWN = 2;
+export const UNAVAILABLE = 14;
+
+export class ApiError extends Error {
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+export const unreachable = () => new ApiError(UNAVAILABLE, "this member does not answer");
+export const isAbort = (error: unknown) => error instanceof DOMException && error.name === "AbortError";
+
+/** Whether a call was rejected because it had no valid token. */
+export function needsLogin(error: unknown): boolean {
+  return (
+    error instanceof ApiError && /invalid auth token|user name is empty|auth store is old/.test(error.message)
+  );
+}
+
+const REMEDIES: [RegExp, string][] = [
+  [/does not answer/, "Check that it runs and that you can reach it, or open the console of another member."],
+  [/authentication failed/, "Check both. Root can set a new password with etcdctl user passwd."],
+  [/permission denied/, "Your roles do not allow this. Access shows what they do; root can grant more."],
+  [/has been compacted/, "Choose a later revision. Older data is only in snapshots."],
+  [/future revision/, "Choose an earlier revision."],
+  [/space exceeded/, "Delete keys, compact under Maintenance, then disarm the alarm under Members."],
+  [/no leader|leader changed/, "Try again in a moment. If it lasts, start the members that are down."],
+  [
+    /timed out|deadline exceeded/,
+    "A change may still have happened. Check that, and Members, before you repeat it.",
+  ],
+  [/too many requests/, "The cluster is overloaded. Activity shows who sends the most."],
+  [/too many operations/, "Choose fewer keys, or raise --max-txn-ops."],
+  [/too large|larger than max/, "Send less at once, or raise --max-request-bytes."],
+  [/in sync with leader/, "Start the learner, and wait until it has caught up."],
+  [/too many learner/, "Promote or remove the present learner first."],
+  [
+    /unhealthy cluster|not enough started/,
+    "All voters must have been connected for 5 seconds. Start those that are down, and try again.",
+  ],
+  [/URLs are invalid/, "Give scheme, host and port, such as http://10.0.0.4:2380."],
+  [/not supported for learner/, "Open the console of a voting member."],
+  [/already exist/, "Choose another, or remove the present one first."],
+  [/invalid auth management/, "While authentication is on, the user root and its role must stay."],
+  [
+    /^not found|HTTP 404/i,
+    "The console needs JSON over HTTP. Start the member without --enable-grpc-gateway=false.",
+  ],
+  [/not found|not granted/, "It may have been removed meanwhile. Check the name, or open the page again."],
+  [/CommonName/, "Use a client certificate without a common name, and log in with a password."],
+  [/corrupt/, "Replace the member that the alarm under Members names."],
+];
+
+/** Cause and remedy as sentences. Errors that the page throws itself have both in their message. */
+export function explain(error: unknown): { cause: string; remedy: string } {
+  const message = error instanceof Error ? error.message : String(error);
+  const text = message.replace(/^.*etcdserver: (mvcc: )?/, "").replace(/\.?\s*$/, ".");
+  const cause = text.charAt(0).toUpperCase() + text.slice(1);
+  if (!(error instanceof ApiError)) return { cause, remedy: "" };
+  const known = REMEDIES.find(([pattern]) => pattern.test(message));
+  return {
+    cause,
+    remedy: known?.[1] ?? "Check what you entered and try again. The member's log may say more.",
+  };
+}

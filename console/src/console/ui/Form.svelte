@@ -1,0 +1,66 @@
+<!-- A dialog with fields and one action. It stays open, with the error, if the action fails. -->
+<script lang="ts">
+  import { tick, type Snippet } from "svelte";
+  import Sheet from "../../design/Sheet.svelte";
+  import Problem from "./Problem.svelte";
+
+  interface Props {
+    title: string;
+    action: string;
+    open: boolean;
+    danger?: boolean;
+    disabled?: boolean;
+    submit: () => unknown;
+    children: Snippet;
+  }
+  let {
+    title,
+    action,
+    open = $bindable(),
+    danger = false,
+    disabled = false,
+    submit,
+    children,
+  }: Props = $props();
+  let error = $state.raw<unknown>();
+  let busy = $state(false);
+
+  async function submitted(event: SubmitEvent) {
+    event.preventDefault();
+    if (busy) return;
+    [busy, error] = [true, undefined];
+    try {
+      await submit();
+      open = false;
+    } catch (failure) {
+      error = failure;
+    }
+    busy = false;
+  }
+
+  function opened(form: HTMLFormElement) {
+    error = undefined;
+    void tick().then(() => form.querySelector<HTMLElement>("input, select, .main:not(.danger)")?.focus());
+  }
+</script>
+
+<Sheet {title} bind:open>
+  <form class="stack" aria-busy={busy} onsubmit={submitted} {@attach opened}>
+    {@render children()}
+    <Problem {error} />
+    <div class="row">
+      <button type="button" class="button" onclick={() => (open = false)}>Cancel</button>
+      <button class="button main" class:danger {disabled}>{action}{busy ? "…" : ""}</button>
+    </div>
+  </form>
+</Sheet>
+
+<style>
+  form {
+    overflow-wrap: anywhere;
+  }
+  .row {
+    justify-content: end;
+    margin-top: var(--gap-2);
+  }
+</style>

@@ -1,0 +1,95 @@
+// Sets up CodeMirror. It lives in a shadow root, where it adopts its style sheets: in the document it
+// would add a <style> element, which the content policy forbids.
+
+import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
+import { json } from "@codemirror/lang-json";
+import { yaml } from "@codemirror/lang-yaml";
+import { HighlightStyle, syntaxHighlighting } from "@codemirror/language";
+import { unifiedMergeView } from "@codemirror/merge";
+import { searchKeymap } from "@codemirror/search";
+import { EditorState } from "@codemirror/state";
+import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
+import { tags } from "@lezer/highlight";
+
+export interface Options {
+  label: string;
+  language: "json" | "yaml" | "text";
+  readonly: boolean;
+  original: string | undefined;
+}
+
+export function createEditor(
+  host: HTMLElement,
+  doc: string,
+  options: Options,
+  changed: (text: string) => void,
+): EditorView {
+  const { label, language, readonly, original } = options;
+  const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
+  // Carriage returns stay characters, so that saving changes no byte that was not edited.
+  const separator = EditorState.lineSeparator.of("\n");
+  const extensions = [
+    separator,
+    theme,
+    syntaxHighlighting(colours),
+    lineNumbers(),
+    highlightSpecialChars(),
+    history(),
+    keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
+    EditorView.lineWrapping,
+    EditorState.readOnly.of(readonly),
+    EditorView.contentAttributes.of({
+      "aria-label": label,
+      tabindex: "0",
+      inputmode: readonly ? "none" : "text",
+    }),
+    EditorView.updateListener.of((update) => update.docChanged && changed(update.state.doc.toString())),
+    language === "text" ? [] : { json, yaml }[language](),
+    original === undefined
+      ? []
+      : unifiedMergeView({
+          original: EditorState.create({ doc: original, extensions: separator }).doc,
+          mergeControls: !readonly && mergeButton,
+          collapseUnchanged: { margin: 4, minSize: 8 },
+        }),
+  ];
+  return new EditorView({ doc, extensions, root, parent: root });
+}
+
+function mergeButton(type: "accept" | "reject", action: (event: MouseEvent) => void): HTMLElement {
+  const button = document.createElement("button");
+  button.textContent = type === "accept" ? "Keep mine" : "Take theirs";
+  button.onclick = action;
+  return button;
+}
+
+const colours = HighlightStyle.define([
+  { tag: tags.propertyName, color: "var(--accent)" },
+  { tag: tags.string, color: "var(--good)" },
+  { tag: [tags.number, tags.bool, tags.null], color: "var(--warn)" },
+  { tag: [tags.comment, tags.punctuation], color: "var(--ink-soft)" },
+]);
+
+const tint = (colour: string, percent: number) => ({
+  background: `color-mix(in srgb, var(${colour}) ${percent}%, var(--surface))`,
+});
+
+const theme = EditorView.theme({
+  "&": { flex: "1", minHeight: "0", fontSize: "var(--small)" },
+  "&.cm-focused": { outline: "none" },
+  ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "1.6", overflow: "auto", flex: "1" },
+  ".cm-content": { caretColor: "var(--ink)" },
+  ".cm-gutters": { background: "var(--surface)", color: "var(--ink-soft)", border: "none" },
+  ".cm-panels, .cm-textfield, .cm-button": { background: "var(--paper)", color: "var(--ink)" },
+  ".cm-specialChar": { color: "var(--broken)" },
+  ".cm-collapsedLines": { background: "var(--paper)", color: "var(--ink-soft)" },
+  "&.cm-merge-b .cm-changedLine": tint("--good", 9),
+  "&.cm-merge-b .cm-changedText": { ...tint("--good", 17), fontWeight: "700" },
+  ".cm-deletedChunk": tint("--broken", 8),
+  "&.cm-merge-b .cm-deletedChunk .cm-deletedText": {
+    ...tint("--broken", 16),
+    textDecoration: "line-through",
+  },
+  ".cm-deletedChunk .cm-chunkButtons": { position: "static", textAlign: "right" },
+  ".cm-deletedChunk button": { padding: "0.3rem 0.6rem", background: "var(--ink)", color: "var(--paper)" },
+});

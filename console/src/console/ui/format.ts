@@ -1,0 +1,34 @@
+// Numbers, sizes, times and ids as people read them. A 64-bit number may come as a string.
+
+type Numeric = number | bigint | string;
+
+const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const time = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
+
+export const count = (number: Numeric = 0) =>
+  grouped.format(typeof number === "string" ? BigInt(number) : number);
+
+export function plural(number: Numeric | undefined, one: string, many = `${one}s`): string {
+  return `${count(number)} ${Number(number) === 1 ? one : many}`;
+}
+
+export function size(bytes: Numeric = 0): string {
+  const unit = Math.min(Math.floor(Math.log2(Math.max(Number(bytes), 1)) / 10), UNITS.length - 1);
+  return `${count(Number(bytes) / 1024 ** unit)} ${UNITS[unit]}`;
+}
+
+export function duration(ms: number): string {
+  if (ms < 1000) return `${Number(ms.toPrecision(2))} ms`;
+  if (ms < 60_000) return `${count(ms / 1000)} s`;
+  const minutes = Math.floor(ms / 60_000);
+  if (minutes < 60) return `${minutes} min ${Math.floor(ms / 1000) % 60} s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours} h ${minutes % 60} min` : plural(Math.floor(hours / 24), "day");
+}
+
+/** The local time of day. */
+export const clock = (unixMs: number) => time.format(unixMs);
+
+/** The id of a member or lease, as etcdctl takes it. */
+export const hexId = (id: Numeric) => BigInt(id).toString(16);
