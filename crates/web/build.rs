@@ -33,7 +33,7 @@ fn main() -> io::Result<()> {
             Ok(page) => Some(page),
             Err(error) if mode == "build" => return Err(error),
             Err(error) => {
-                println!("cargo:warning=built without the page of the lab: {error}");
+                println!("cargo:warning=built without the console and the lab: {error}");
                 None
             }
         },

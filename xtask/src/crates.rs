@@ -130,6 +130,16 @@ pub(crate) const PLAN: &[Plan] = &[
         "objects of Kubernetes as they are stored in etcd, to JSON",
     ),
     impure(
+        "doctor",
+        &["proto", "cli"],
+        "what is wrong with a cluster, from the status and metrics of its members",
+    ),
+    pure(
+        "browse",
+        &["mvcc"],
+        "keys as a tree, searches and differences between revisions, in bounded steps",
+    ),
+    impure(
         "api",
         &["proto", "cli"],
         "every RPC once: its types, its policy, and the steps around a call",
@@ -141,7 +151,7 @@ pub(crate) const PLAN: &[Plan] = &[
     ),
     impure(
         "node",
-        &["api", "runtime", "peer"],
+        &["api", "runtime", "peer", "browse", "doctor", "kubernetes"],
         "this member behind the API, and its duties towards its peers",
     ),
     impure(
@@ -161,7 +171,15 @@ pub(crate) const PLAN: &[Plan] = &[
     ),
     impure(
         "ctl",
-        &["client", "runtime", "wal", "bolt", "state", "kubernetes"],
+        &[
+            "client",
+            "runtime",
+            "wal",
+            "bolt",
+            "state",
+            "kubernetes",
+            "doctor",
+        ],
         "etcdctl and etcdutl",
     ),
     impure("bench", &["client", "cli"], "the load generator"),

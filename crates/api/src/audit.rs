@@ -194,7 +194,7 @@ fn describe_other(out: &mut String, method: Method, request: &Bytes) {
             member(out, r.id);
             name(out, "peer_urls", &r.peer_urls.join(","));
         }
-        Method::MaintenanceMoveLeader => {
+        Method::MaintenanceMoveLeader | Method::OverviewMoveLeader => {
             member(out, of::<pb::MoveLeaderRequest>(request).target_id)
         }
         Method::MaintenanceAlarm => {

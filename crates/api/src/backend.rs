@@ -8,7 +8,8 @@
 use crate::metrics::Page;
 use crate::policy::Rights;
 use crate::{
-    AuthService, Call, ClusterService, KvService, LeaseService, MaintenanceService, Status,
+    AuthService, BrowseService, Call, ClusterService, KvService, LeaseService, MaintenanceService,
+    OverviewService, Status,
 };
 use bytes::Bytes;
 use std::future::Future;
@@ -26,6 +27,8 @@ pub trait Backend:
     + ClusterService
     + MaintenanceService
     + AuthService
+    + BrowseService
+    + OverviewService
     + Clone
     + Send
     + Sync

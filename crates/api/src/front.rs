@@ -10,7 +10,7 @@ use crate::leader::{LeaderLoss, LeaderLosses};
 use crate::metrics::CallMetrics;
 use crate::policy::{Learner, Rights};
 use crate::record::Observers;
-use crate::slow::{self, Described};
+use crate::slow::{Described, SlowLog};
 use crate::{
     Answer, Backend, Call, Fallback, Kind, Messages, Method, Origin, RangeAnswer, Record, Rpc,
     ServerStream, Status, Tracer, Unary,
@@ -46,7 +46,7 @@ struct Inner<B> {
     metrics: CallMetrics,
     activity: Activity,
     leader_losses: LeaderLosses,
-    slow_request: Duration,
+    slow: SlowLog,
     audit: Option<Audit>,
     tracer: Option<Arc<dyn Tracer>>,
 }
@@ -67,7 +67,7 @@ impl<B: Backend> Front<B> {
             metrics: CallMetrics::new(options.extensive_metrics),
             activity: Activity::default(),
             leader_losses: LeaderLosses::default(),
-            slow_request: options.slow_request,
+            slow: SlowLog::new(options.slow_request),
             audit: options.audit,
             tracer: options.tracer,
         }))
@@ -92,7 +92,11 @@ impl<B: Backend> Front<B> {
             audit: inner.audit.as_ref(),
             tracer: inner.tracer.as_deref(),
         };
-        Record::new(&inner.metrics, method, inner.slow_request, observers)
+        Record::new(&inner.metrics, method, &inner.slow, observers)
+    }
+
+    pub(crate) fn slow_log(&self) -> &SlowLog {
+        &self.0.slow
     }
 
     pub(crate) fn activity(&self) -> &Activity {
@@ -191,10 +195,10 @@ impl<B: Backend> Front<B> {
         let (since, encoded) = (Instant::now(), request.encode_to_vec().into());
         let result = self.run::<M>(&call, request).await;
         let took = since.elapsed();
-        if took > self.0.slow_request {
+        if took > self.0.slow.threshold {
             let steps = call.steps.times(since.into_std(), took);
             let response = result.as_ref().ok().map(describe::<M>);
-            slow::log(&call, took, steps, &encoded, response);
+            self.0.slow.add(&call, took, steps, &encoded, response);
         }
         result
     }

@@ -43,6 +43,15 @@ impl<B: Backend> InsightService for Front<B> {
             clients: requesters(&latest.clients, max),
         })
     }
+
+    async fn slow(&self, _: &Call, _: pb::SlowRequest) -> Result<pb::SlowResponse, Status> {
+        let log = self.slow_log();
+        Ok(pb::SlowResponse {
+            header: Some(self.backend().header()),
+            threshold_us: log.threshold.as_micros() as u64,
+            calls: log.latest(),
+        })
+    }
 }
 
 fn at<'a>(directories: &'a mut HashMap<Bytes, Directory>, name: &[u8]) -> &'a mut Directory {

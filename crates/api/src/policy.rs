@@ -159,7 +159,18 @@ impl Method {
             Method::HealthList => row(Local, NotNeeded, Rejects, Limits::None, Open),
             Method::HealthWatch => row(Local, NotNeeded, Rejects, Limits::None, Open),
 
-            Method::InsightTop => row(Local, NotNeeded, Serves, Limits::None, Root),
+            Method::InsightTop | Method::InsightSlow => row(Local, NotNeeded, Serves, Limits::None, Root),
+
+            Method::BrowseChildren
+            | Method::BrowseOutline
+            | Method::BrowseSearch
+            | Method::BrowseHistory
+            | Method::BrowseChanges => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::span),
+            Method::BrowseTimeline | Method::BrowseDecode => row(Local, NotNeeded, Serves, Limits::None, User),
+
+            Method::OverviewMembers => row(Local, NotNeeded, Serves, Limits::None, User),
+            Method::OverviewMoveLeader => row(Local, Needed, Rejects, Limits::None, Root),
+            Method::OverviewCaller => row(Local, NotNeeded, Serves, Limits::None, Open),
 
             Method::AuthStatus => row(Read, Needed, Rejects, Limits::None, Open),
             Method::AuthUserGet | Method::AuthRoleGet => row(Read, Needed, Rejects, Limits::None, Own),

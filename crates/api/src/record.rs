@@ -9,7 +9,7 @@
 use crate::activity::Activity;
 use crate::audit::{Audit, Audited, revision_of};
 use crate::metrics::{CallMetrics, MethodCounters};
-use crate::slow::{self, Described};
+use crate::slow::{Described, SlowLog};
 use crate::{Backend, Call, Kind, Method, StepTimes, TracedCall, Tracer, trace};
 use bytes::Bytes;
 use prost::Message;
@@ -25,7 +25,7 @@ pub struct Record<'a> {
     metrics: &'a CallMetrics,
     counters: &'a MethodCounters,
     is_unary: bool,
-    slow_request: Duration,
+    slow: &'a SlowLog,
     /// The time when the request was received, and its bytes.
     request: Option<(Instant, Bytes)>,
     /// Whether the request is a transaction that only reads.
@@ -77,14 +77,14 @@ impl<'a> Record<'a> {
     pub(crate) fn new(
         metrics: &'a CallMetrics,
         method: Method,
-        slow_request: Duration,
+        slow: &'a SlowLog,
         observers: Observers<'a>,
     ) -> Record<'a> {
         Record {
             metrics,
             counters: metrics.method(method),
             is_unary: method.description().kind == Kind::Unary,
-            slow_request,
+            slow,
             request: None,
             only_reads: false,
             took: None,
@@ -202,8 +202,8 @@ impl<'a> Record<'a> {
             let response = || response().map(|(keys, bytes)| Described { keys, bytes });
             let took = since.elapsed();
             self.steps = call.steps.times(since.into_std(), took);
-            if took > self.slow_request {
-                slow::log(call, took, self.steps, request, response());
+            if took > self.slow.threshold {
+                self.slow.add(call, took, self.steps, request, response());
             }
             self.took = Some(took);
         }

@@ -1,18 +1,22 @@
-//! Logs slow unary calls, with the message `request stats`.
+//! Logs slow unary calls, with the message `request stats`, and remembers the latest.
 //!
 //! The description is created from the encoded request, which is kept until the call ends. It has
 //! only the sizes of values, since logs are less protected than the data.
 
-use crate::{Call, Origin, StepTimes};
+use crate::{Call, Method, Origin, StepTimes};
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
+use parking_lot::Mutex;
 use prost::Message;
+use std::collections::VecDeque;
 use std::fmt::Write;
 use std::time::Duration;
+use tenet_base::limits::{SLOW_CALL_TEXT_BYTES_MAX, SLOW_CALLS_MAX};
 use tenet_cli::go::GoDuration;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::nested::decode_txn;
+use tenet_proto::tenetpb::{SlowCall, Span};
 
 /// Describes an encoded request: the number of its operations, and its content. `None` for methods
 /// whose requests etcd does not describe.
@@ -25,15 +29,70 @@ pub(crate) struct Described {
     pub bytes: i64,
 }
 
-/// Logs a slow call. `response` is `None` if it failed.
-#[cold]
-pub(crate) fn log(
+/// The log of slow calls.
+#[derive(Debug)]
+pub(crate) struct SlowLog {
+    /// Calls that take longer are slow.
+    pub threshold: Duration,
+    latest: Mutex<VecDeque<SlowCall>>,
+}
+
+impl SlowLog {
+    pub(crate) fn new(threshold: Duration) -> SlowLog {
+        SlowLog {
+            threshold,
+            latest: Mutex::default(),
+        }
+    }
+
+    /// The latest slow calls, the newest first.
+    pub(crate) fn latest(&self) -> Vec<SlowCall> {
+        self.latest.lock().iter().cloned().collect()
+    }
+
+    /// Adds a slow call. `response` is `None` if it failed.
+    #[cold]
+    pub(crate) fn add(
+        &self,
+        call: &Call,
+        took: Duration,
+        steps: Option<StepTimes>,
+        request: &Bytes,
+        response: Option<Described>,
+    ) {
+        // It waits for members that are down, and would displace the calls that explain an outage.
+        if call.method == Method::OverviewMembers {
+            return;
+        }
+        let (started, content) = log(call, took, steps, request, response);
+        let us = |took: Duration| took.as_micros() as u64;
+        let slow = SlowCall {
+            start_unix_ms: started.as_millisecond(),
+            took_us: us(took),
+            method: call.method.description().path.to_owned(),
+            remote: call.caller.address.clone(),
+            request: content[..content.floor_char_boundary(SLOW_CALL_TEXT_BYTES_MAX)].to_owned(),
+            failed: response.is_none(),
+            response_keys: response.map_or(0, |response| response.keys),
+            response_bytes: response.map_or(0, |response| response.bytes),
+            propose_us: steps.map_or(0, |steps| us(steps.propose)),
+            commit_us: steps.map_or(0, |steps| us(steps.commit)),
+            apply_us: steps.map_or(0, |steps| us(steps.apply)),
+        };
+        let mut latest = self.latest.lock();
+        latest.truncate(SLOW_CALLS_MAX - 1);
+        latest.push_front(slow);
+    }
+}
+
+/// Logs a slow call. Returns when it started, and the description of its request.
+fn log(
     call: &Call,
     took: Duration,
     steps: Option<StepTimes>,
     request: &Bytes,
     response: Option<Described>,
-) {
+) -> (Timestamp, String) {
     let described = (call.method.policy().describe)(request.clone());
     let started = SignedDuration::try_from(took)
         .ok()
@@ -68,6 +127,7 @@ pub(crate) fn log(
         "origin" = origin,
         "request stats"
     );
+    (started, described.unwrap_or_default().1)
 }
 
 pub(crate) fn nothing(_: Bytes) -> Option<(i64, String)> {
@@ -77,6 +137,24 @@ pub(crate) fn nothing(_: Bytes) -> Option<(i64, String)> {
 pub(crate) fn range(request: Bytes) -> Option<(i64, String)> {
     let request = pb::RangeRequest::decode(request).ok()?;
     Some((0, written(|out| write_range(out, &request))))
+}
+
+/// What the requests that browse keys have in common.
+#[derive(Message)]
+struct Spanned {
+    #[prost(message, optional, tag = "1")]
+    span: Option<Span>,
+}
+
+/// Describes only the keys: the pattern of a search may be part of a value.
+pub(crate) fn span(request: Bytes) -> Option<(i64, String)> {
+    let span = Spanned::decode(request).ok()?.span?;
+    let content = written(|out| {
+        text(out, "key", &span.key);
+        text(out, "range_end", &span.range_end);
+        number(out, "revision", span.revision);
+    });
+    Some((0, content))
 }
 
 pub(crate) fn put(request: Bytes) -> Option<(i64, String)> {
@@ -172,6 +250,33 @@ fn write_txn(out: &mut String, request: &pb::TxnRequest) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenet_proto::tenetpb::SearchRequest;
+
+    #[test]
+    fn the_latest_slow_calls_are_kept_with_their_keys_but_no_pattern() {
+        let log = SlowLog::new(Duration::ZERO);
+        let call = Call::of_server(Method::BrowseSearch, Origin::Client);
+        let request = SearchRequest {
+            span: Some(Span {
+                key: "k".into(),
+                ..Span::default()
+            }),
+            pattern: "secret".to_owned(),
+            ..SearchRequest::default()
+        };
+        for us in 0..=500 {
+            log.add(
+                &call,
+                Duration::from_micros(us),
+                None,
+                &request.encode_to_vec().into(),
+                None,
+            );
+        }
+        let latest = log.latest();
+        assert_eq!(latest.len(), SLOW_CALLS_MAX);
+        assert_eq!((latest[0].took_us, &*latest[0].request), (500, "key:\"k\""));
+    }
 
     #[test]
     fn requests_are_described_without_their_values() {

@@ -18,6 +18,16 @@ pub fn directory_of(key: &[u8], depth: usize) -> &[u8] {
     &key[..end.unwrap_or(0)]
 }
 
+/// The smallest key after all keys with a prefix: the prefix with its last byte below 0xff
+/// incremented. `None` if there is no such key.
+#[must_use]
+pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
+    let last = prefix.iter().rposition(|byte| *byte < 0xff)?;
+    let mut end = prefix[..=last].to_vec();
+    end[last] += 1;
+    Some(end)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

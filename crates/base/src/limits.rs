@@ -374,6 +374,35 @@ pub const ACTIVITY_NAME_BYTES_MAX: usize = 256;
 pub const DIRECTORY_DEPTH_MAX: usize = 4;
 /// Length of the lists in a response about activity.
 pub const TOP_ENTRIES_MAX: usize = 1_000;
+/// Slow calls that a member remembers.
+pub const SLOW_CALLS_MAX: usize = 200;
+/// Bytes of the description of a slow call that is remembered.
+pub const SLOW_CALL_TEXT_BYTES_MAX: usize = 1024;
+/// Time for a peer to report its status.
+pub const PEER_REPORT_MS: u64 = 2_000;
+
+/// Steps of browsing that run at the same time; further ones wait for these.
+pub const BROWSE_STEPS_MAX: usize = 4;
+/// The work of one step of browsing, in visited keys. Seeks and values count as several.
+pub const BROWSE_STEP_KEYS: usize = 128 * 1024;
+/// Children, matches, revisions or changes in one response.
+pub const BROWSE_PAGE_ITEMS_MAX: usize = 1_000;
+/// Bytes of keys after which such a response is full.
+pub const BROWSE_PAGE_BYTES: usize = 1024 * 1024;
+/// Marks in the outline of a branch.
+pub const OUTLINE_MARKS_MAX: usize = 4_096;
+/// Bytes of the separator of a tree of keys.
+pub const SEPARATOR_BYTES_MAX: usize = 64;
+/// Bytes of the pattern of a search.
+pub const SEARCH_PATTERN_BYTES_MAX: usize = 1024;
+/// Bytes of a compiled pattern, which bound the work for each byte that is searched.
+pub const SEARCH_PROGRAM_BYTES_MAX: usize = 1024 * 1024;
+/// Bytes of a match that are shown, and of the text on each side of it.
+pub const SEARCH_EXCERPT_BYTES: usize = 48;
+/// Seconds for which the revision of each second is remembered.
+pub const TIMELINE_SECONDS: i64 = 600;
+/// Earlier minutes with a write whose revision is remembered: a week of them.
+pub const TIMELINE_MINUTES_MAX: usize = 7 * 24 * 60;
 
 /// Users whose denied requests are counted.
 pub const DENIED_USERS_MAX: usize = 1_000;

@@ -50,17 +50,11 @@ impl KeyRange {
     /// The keys that begin with `prefix`; all keys if `prefix` is empty.
     pub fn prefix(prefix: impl Into<Bytes>) -> KeyRange {
         let key = prefix.into();
-        match key.iter().rposition(|byte| *byte < 0xff) {
-            // The smallest key after all keys with the prefix is the prefix with its last byte
-            // incremented.
-            Some(last) => {
-                let mut end = key[..=last].to_vec();
-                end[last] += 1;
-                KeyRange {
-                    key,
-                    end: end.into(),
-                }
-            }
+        match tenet_base::directory::prefix_end(&key) {
+            Some(end) => KeyRange {
+                key,
+                end: end.into(),
+            },
             None => KeyRange::from(key),
         }
     }

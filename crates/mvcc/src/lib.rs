@@ -28,6 +28,7 @@ mod stream;
 mod txn;
 mod usage;
 mod view;
+mod walk;
 
 pub use events::{Event, History};
 pub use export::{Export, ExportPosition};
@@ -43,3 +44,4 @@ pub use stream::{RangeChunk, RangeEnd, RangeStream};
 pub use txn::{Change, WriteTxn};
 pub use usage::DirectorySize;
 pub use view::{View, Views};
+pub use walk::KeyRevision;

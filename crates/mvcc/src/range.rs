@@ -159,7 +159,7 @@ impl<R: Records> Reader<'_, R> {
         });
     }
 
-    fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
+    pub(crate) fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
         let rev = entry.rev();
         let Some(data) = self.records.get(rev)? else {
             panic!(

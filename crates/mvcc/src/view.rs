@@ -41,7 +41,7 @@ pub struct View {
 }
 
 impl View {
-    fn reader<R: Records>(&self, records: R) -> Reader<'_, R> {
+    pub(crate) fn reader<R: Records>(&self, records: R) -> Reader<'_, R> {
         Reader {
             tree: &self.tree,
             records,

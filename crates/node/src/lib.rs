@@ -6,11 +6,13 @@
 
 mod auth;
 mod auto_compaction;
+mod browse;
 mod cluster;
 mod kv;
 mod maintenance;
 mod member;
 mod metrics;
+mod overview;
 mod peers;
 mod task;
 

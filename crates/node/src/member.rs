@@ -2,10 +2,11 @@
 
 use crate::auth::Authenticator;
 use crate::kv::timed;
-use crate::metrics;
 use crate::task::own_task;
+use crate::{Peers, metrics};
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
+use parking_lot::Mutex;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Waker;
@@ -16,6 +17,7 @@ use tenet_api::{
     Status, WatchStream,
 };
 use tenet_base::ids::MemberId;
+use tenet_browse::Timeline;
 use tenet_member::AuthInfo;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
@@ -27,13 +29,29 @@ use tenet_runtime::{DirectorySize, Node};
 pub struct LocalMember {
     pub(crate) node: Node,
     pub(crate) auth: Arc<Authenticator>,
+    pub(crate) peers: Option<Arc<Peers>>,
+    pub(crate) timeline: Arc<Mutex<Timeline>>,
 }
 
 impl LocalMember {
     /// Creates the backend of a running member.
     #[must_use]
     pub fn new(node: Node, auth: Arc<Authenticator>) -> LocalMember {
-        LocalMember { node, auth }
+        LocalMember {
+            node,
+            auth,
+            peers: None,
+            timeline: Arc::default(),
+        }
+    }
+
+    /// Lets the backend ask the other members for their status.
+    #[must_use]
+    pub fn with_peers(self, peers: Arc<Peers>) -> LocalMember {
+        LocalMember {
+            peers: Some(peers),
+            ..self
+        }
     }
 }
 

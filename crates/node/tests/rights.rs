@@ -9,10 +9,11 @@ use std::task::Waker;
 use std::time::Duration;
 use tenet_api::{
     AuthEnable, AuthRoleAdd, AuthRoleDelete, AuthRoleGrantPermission, AuthUserAdd,
-    AuthUserGrantRole, Backend, Call, Caller, Credentials, ElectionCampaign, ElectionLeader,
-    ElectionObserve, Front, KvDeleteRange, KvPut, KvRange, KvTxn, LeaseGrant, LeaseLeases,
-    LeaseRevoke, LeaseTimeToLive, LockLock, LongRange, Messages, Method, Options, Origin, Pulled,
-    RangeAnswer, RangeChunks, ServerStream, Unary, WatchStream,
+    AuthUserGrantRole, Backend, BrowseChanges, BrowseChildren, BrowseHistory, BrowseOutline,
+    BrowseSearch, Call, Caller, Credentials, ElectionCampaign, ElectionLeader, ElectionObserve,
+    Front, InsightSlow, KvDeleteRange, KvPut, KvRange, KvTxn, LeaseGrant, LeaseLeases, LeaseRevoke,
+    LeaseTimeToLive, LockLock, LongRange, Messages, Method, Options, Origin, OverviewCaller,
+    OverviewMoveLeader, Pulled, RangeAnswer, RangeChunks, ServerStream, Unary, WatchStream,
 };
 use tenet_node::{AuthOptions, Authenticator, LocalMember};
 use tenet_proto::authpb::permission::Type;
@@ -21,7 +22,7 @@ use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::prost::Message;
-use tenet_proto::{v3electionpb, v3lockpb};
+use tenet_proto::{ApiError, tenetpb, v3electionpb, v3lockpb};
 use tokio::time::timeout;
 
 /// The keys, whose names and values cannot appear in a response by chance.
@@ -51,9 +52,10 @@ enum Asked {
     Campaign,
     Leader,
     Observe,
+    Browse,
 }
 
-const ALL: [Asked; 15] = [
+const ALL: [Asked; 16] = [
     Asked::Range,
     Asked::RangeInPieces,
     Asked::RangeStream,
@@ -69,6 +71,7 @@ const ALL: [Asked; 15] = [
     Asked::Campaign,
     Asked::Leader,
     Asked::Observe,
+    Asked::Browse,
 ];
 
 /// A member with authentication enabled, and the user `ann` with the role `role`.
@@ -248,6 +251,7 @@ impl Server {
             Asked::Delete => self.run::<KvDeleteRange>(delete(key, end), out).await,
             Asked::Txn => self.run::<KvTxn>(txn(key, end), out).await,
             Asked::Watch => self.watch(key, end, out).await,
+            Asked::Browse => self.browse(key, end, out).await,
             Asked::RevokeLease => {
                 let revoke = pb::LeaseRevokeRequest { id: LEASE };
                 self.run::<LeaseRevoke>(revoke, out).await;
@@ -285,6 +289,39 @@ impl Server {
             }
         }
         seen
+    }
+
+    /// Calls each method of the Browse service that returns keys.
+    async fn browse(&self, key: &str, end: &str, seen: &mut Seen) {
+        let request = tenetpb::ChildrenRequest {
+            span: Some(span(key, end)),
+            ..Default::default()
+        };
+        self.run::<BrowseChildren>(request, seen).await;
+        let request = tenetpb::OutlineRequest {
+            span: Some(span(key, end)),
+            ..Default::default()
+        };
+        self.run::<BrowseOutline>(request, seen).await;
+        let request = tenetpb::ChangesRequest {
+            span: Some(span(key, end)),
+            ..Default::default()
+        };
+        self.run::<BrowseChanges>(request, seen).await;
+        let request = tenetpb::SearchRequest {
+            span: Some(span(key, end)),
+            ..Default::default()
+        };
+        self.open::<BrowseSearch>(request, seen).await;
+    }
+
+    async fn by_ann<M: Unary>(
+        &self,
+        request: M::Request,
+    ) -> Result<M::Response, tenet_api::Status> {
+        self.front
+            .run::<M>(&Server::call_of_ann(M::METHOD), request)
+            .await
     }
 
     async fn range_in_pieces(&self, request: pb::RangeRequest, seen: &mut Seen) {
@@ -403,6 +440,15 @@ fn txn(key: &str, end: &str) -> pb::TxnRequest {
     }
 }
 
+fn span(key: &str, end: &str) -> tenetpb::Span {
+    let pb::RangeRequest { key, range_end, .. } = range(key, end);
+    tenetpb::Span {
+        key,
+        range_end,
+        ..Default::default()
+    }
+}
+
 /// Whether a range with this key and end has `key`.
 fn has(start: &str, end: &str, key: &str) -> bool {
     match end {
@@ -465,4 +511,53 @@ fn no_service_shows_or_changes_a_key_outside_the_rights_of_a_user() {
     if let Err(error) = checked {
         panic!("{error}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_learns_its_rights_and_browses_only_while_it_has_them() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Server::start(dir.path()).await;
+    server.reset(&[(Type::Read, "key-a", "key-c")]).await;
+    let denied = Some(ApiError::PermissionDenied.into());
+
+    let ann = server
+        .by_ann::<OverviewCaller>(tenetpb::CallerRequest {})
+        .await
+        .expect("open to all");
+    assert_eq!(
+        (&*ann.user, ann.is_root, ann.permissions.len()),
+        ("ann", false, 1)
+    );
+    assert_eq!(
+        server
+            .by_ann::<InsightSlow>(tenetpb::SlowRequest {})
+            .await
+            .err(),
+        denied
+    );
+    let moved = server.by_ann::<OverviewMoveLeader>(pb::MoveLeaderRequest::default());
+    assert_eq!(moved.await.err(), denied);
+
+    let history = |key| {
+        server.by_ann::<BrowseHistory>(tenetpb::HistoryRequest {
+            span: Some(span(key, "")),
+            limit: 0,
+        })
+    };
+    assert_eq!(history("key-b").await.expect("her key").versions.len(), 1);
+    assert_eq!(history("key-c").await.err(), denied);
+
+    let call = Server::call_of_ann(Method::BrowseSearch);
+    let request = tenetpb::SearchRequest {
+        span: Some(span("key-a", "key-c")),
+        ..Default::default()
+    };
+    let mut search = server
+        .front
+        .open::<BrowseSearch>(&call, request)
+        .await
+        .expect("her keys");
+    server.reset(&[]).await;
+    assert_eq!(search.next().await.and_then(Result::err), denied);
+    server.node.stop().await;
 }

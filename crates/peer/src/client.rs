@@ -23,7 +23,8 @@ use tenet_proto::etcdserverpb::{
     LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 use tenet_proto::leasepb::{LeaseInternalRequest, LeaseInternalResponse};
-use tenet_proto::peer::{RENEWALS_PATH, decode_renewals, encode_renewals};
+use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH, decode_renewals, encode_renewals};
+use tenet_proto::tenetpb::SelfReport;
 use tenet_tls::ClientTls;
 
 /// The members of a cluster, as a peer knows them.
@@ -100,6 +101,21 @@ impl Client {
             // Members before 3.6 do not send it.
             storage: text("storage").unwrap_or_else(|_| "unknown".into()),
         })
+    }
+
+    /// Gets the status and health of a peer; `None` if it does not tell them, as etcd.
+    ///
+    /// # Errors
+    /// If no URL responds.
+    pub async fn self_report(&self, urls: &[PeerUrl]) -> Result<Option<SelfReport>, CallError> {
+        let answered = self.ask(urls, get(REPORT_PATH)).await?;
+        if answered.status == StatusCode::NOT_FOUND {
+            return Ok(None);
+        }
+        let report = SelfReport::decode(good(answered)?.body);
+        report
+            .map(Some)
+            .map_err(|error| CallError::Answer(error.to_string()))
     }
 
     /// Gets whether a downgrade is enabled.

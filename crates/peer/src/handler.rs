@@ -8,6 +8,7 @@ use tenet_member::corruption::HashKv;
 use tenet_proto::Versions;
 use tenet_proto::etcdserverpb::LeaseTimeToLiveResponse;
 use tenet_proto::raftpb::Message;
+use tenet_proto::tenetpb::SelfReport;
 
 /// The future of a response.
 pub type ResponseFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -97,6 +98,11 @@ pub trait Handler: Send + Sync + 'static {
 
     /// The versions.
     fn versions(&self) -> Versions;
+
+    /// The status and health of the member, if it tells them.
+    fn self_report(&self) -> Option<SelfReport> {
+        None
+    }
 
     /// Promotes a learner, for a client with this auth token. Returns the members as a JSON list.
     fn promote(

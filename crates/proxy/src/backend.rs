@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use tenet_api::metrics::Page;
 use tenet_api::policy::{Effect, Rights};
 use tenet_api::{
-    AuthService, Backend, Call, ClusterMemberList, ClusterService, Fallback, KvService,
-    LeaseService, MaintenanceService, Messages, RangeAnswer, Rpc, ServerStream, Status, Unary,
+    AuthService, Backend, BrowseService, Call, ClusterMemberList, ClusterService, Fallback,
+    KvService, LeaseService, MaintenanceService, Messages, Method, OverviewService, RangeAnswer,
+    Rpc, ServerStream, Status, Unary,
 };
 use tenet_base::ids::MemberId;
 use tenet_base::limits;
 use tenet_client::{Client, Error, LeaderWatch, Responses};
-use tenet_proto::Versions;
 use tenet_proto::etcdserverpb as pb;
+use tenet_proto::{Code, Versions};
 
 use crate::callers::{Callers, token};
 use crate::members::{Members, Registration};
@@ -45,6 +46,7 @@ struct Inner {
     leader: LeaderWatch,
     ranges: Arc<WatchedRanges>,
     members: Members,
+    has_namespace: bool,
     /// The highest revision that a caller has seen, if reads must not be older.
     seen: Option<AtomicI64>,
 }
@@ -58,9 +60,20 @@ impl Proxy {
             leader: client.watch_leader(),
             ranges: Arc::default(),
             members: Members::new(&client, &options.advertised, options.registration.as_ref()),
+            has_namespace: !options.namespace.is_empty(),
             callers: Callers::new(client),
             seen: options.ordered.then(AtomicI64::default),
         }))
+    }
+
+    /// Rejects Tenet's own methods behind a namespace: passed on as they are, they would show keys
+    /// outside of it.
+    fn check_namespace<M: Rpc>(&self) -> Result<(), Status> {
+        if self.0.has_namespace && path::<M>().starts_with("/tenetpb.") {
+            let why = "a proxy with --namespace does not serve this method; call a member";
+            return Err(Status::new(Code::Unimplemented, why));
+        }
+        Ok(())
     }
 
     /// Notes the revision of a response. Returns false if a caller has seen a newer one.
@@ -88,6 +101,7 @@ impl Fallback for Proxy {
         call: &Call,
         request: M::Request,
     ) -> Result<M::Response, Status> {
+        self.check_namespace::<M>()?;
         let is_read = M::METHOD.policy().effect == Effect::Read;
         let client = self.0.callers.client(call)?;
         let answer = client.invoke(path::<M>(), is_read, request).await;
@@ -99,6 +113,7 @@ impl Fallback for Proxy {
         call: &Call,
         request: M::Request,
     ) -> Result<impl Messages<M::Response> + 'static, Status> {
+        self.check_namespace::<M>()?;
         let client = self.0.callers.client(call)?;
         let responses = client.invoke_stream(path::<M>(), request).await;
         responses.map(Passed).map_err(status)
@@ -194,6 +209,10 @@ impl MaintenanceService for Proxy {}
 
 impl AuthService for Proxy {}
 
+impl BrowseService for Proxy {}
+
+impl OverviewService for Proxy {}
+
 impl Backend for Proxy {
     type LongRange = Received;
     type Chunks = ReceivedChunks;
@@ -246,7 +265,12 @@ impl Backend for Proxy {
     /// The cluster judges credentials.
     async fn await_credentials(&self, _: &Call) {}
 
-    async fn authorize(&self, _: &Call, _: Rights) -> Result<(), Status> {
+    async fn authorize(&self, call: &Call, _: Rights) -> Result<(), Status> {
+        // It would never reach the cluster, and shows the keys in the calls of other users.
+        if call.method == Method::InsightSlow {
+            let why = "a proxy does not show slow calls; read its log, or call a member";
+            return Err(Status::new(Code::Unimplemented, why));
+        }
         Ok(())
     }
 

@@ -12,6 +12,7 @@ use tenet_mvcc::View;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, RangeRequest, WatchRequest};
+use tenet_proto::tenetpb::CallerResponse;
 use tenet_state::Response;
 
 /// Time between two looks whether an entry is applied.
@@ -148,6 +149,35 @@ impl Node {
         let view = self.views().load();
         let auth = &view.cluster.auth;
         auth.check_credentials(who.requester(auth)?).map(|_| ())
+    }
+
+    /// The name, the roles and the permissions of a caller, and the limits of its requests.
+    ///
+    /// # Errors
+    /// `InvalidAuthToken`, and `AuthOldRevision` for a token from before the users last changed.
+    pub fn describe_caller(&self, who: &AuthInfo) -> Result<CallerResponse, ApiError> {
+        let view = self.views().load();
+        let auth = &view.cluster.auth;
+        let requester = who.requester(auth)?;
+        if !requester.user.is_empty() && requester.auth_revision < auth.revision() {
+            return Err(ApiError::AuthOldRevision);
+        }
+        let roles = auth
+            .user(requester.user)
+            .map(|user| user.roles.clone())
+            .unwrap_or_default();
+        let held = roles.iter().filter_map(|role| auth.role(role));
+        let limits = self.frontend().limits();
+        Ok(CallerResponse {
+            header: Some(self.header()),
+            auth_enabled: auth.is_enabled(),
+            user: requester.user.to_owned(),
+            is_root: auth.check_root(requester).is_ok(),
+            permissions: held.flat_map(|role| role.key_permission.clone()).collect(),
+            roles,
+            txn_ops_max: limits.txn_ops_max as u64,
+            request_bytes_max: limits.request_bytes_max as u64,
+        })
     }
 
     /// Answers a request about users or roles that changes nothing, from the newest state.

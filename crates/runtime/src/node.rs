@@ -104,6 +104,7 @@ struct Inner {
     mailboxes: Arc<Mailboxes>,
     metrics: Arc<Metrics>,
     cold_reads: ColdReads,
+    browsing: ColdReads,
     read_budget: ReadBudget,
     sorts: Semaphore,
     quota_bytes_shown: i64,
@@ -228,7 +229,8 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         clock,
         mailboxes,
         metrics,
-        cold_reads: ColdReads::new(),
+        cold_reads: ColdReads::new(limits::COLD_READS_MAX),
+        browsing: ColdReads::new(limits::BROWSE_STEPS_MAX),
         read_budget: ReadBudget::new(),
         sorts: Semaphore::new(limits::RANGE_SORTS_MAX),
         quota_bytes_shown: match options.quota_bytes {
@@ -651,6 +653,10 @@ impl Node {
     /// A header with `revision`.
     pub(crate) fn header_at(&self, revision: Revision) -> ResponseHeader {
         self.0.frontend.header_at(revision)
+    }
+
+    pub(crate) fn browsing(&self) -> &ColdReads {
+        &self.0.browsing
     }
 
     pub(crate) fn cold_reads(&self) -> &ColdReads {

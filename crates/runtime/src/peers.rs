@@ -28,7 +28,9 @@ use tenet_proto::etcdserverpb::{
     MemberUpdateRequest, MemberUpdateResponse, ResponseHeader,
 };
 use tenet_proto::peer::Form;
-use tenet_proto::raftpb::{ConfChange, ConfChangeType, Message, Snapshot, SnapshotMetadata};
+use tenet_proto::raftpb::{
+    ConfChange, ConfChangeType, Message, MessageType, Snapshot, SnapshotMetadata,
+};
 use tenet_state::{Member, State, Version, added_member_id, promotion_json};
 use tokio::sync::mpsc;
 
@@ -304,6 +306,34 @@ impl Node {
         self.ask(|waiter| Input::TransferLeader { to, waiter })
             .await
             .map(drop)
+    }
+
+    /// Like [`Node::transfer_leadership`], but a follower forwards the request to the leader, as
+    /// Raft's own message, which etcd understands too.
+    ///
+    /// # Errors
+    /// As etcd's MoveLeader, and `NoLeader`.
+    pub async fn move_leader(&self, to: MemberId) -> Result<(), ApiError> {
+        match self.transfer_leadership(Some(to)).await {
+            Err(ApiError::NotLeader) if self.leader().is_none() => return Err(ApiError::NoLeader),
+            Err(ApiError::NotLeader) => {}
+            done => return done,
+        }
+        let moved = async {
+            // The message may be lost, and the leader ignores it while that transfer is under way.
+            while self.leader() != Some(to) {
+                self.receive(Message {
+                    msg_type: MessageType::TransferLeader.into(),
+                    from: to.get(),
+                    to: self.identity().member.get(),
+                    term: self.progress().term().get(),
+                    ..Message::default()
+                });
+                tokio::time::sleep(self.election_timeout() / 10).await;
+            }
+        };
+        let moved = tokio::time::timeout(self.request_timeout(), moved).await;
+        moved.map_err(|_| ApiError::LeaderTransferTimeout)
     }
 
     /// Adds a member.

@@ -13,14 +13,26 @@ use crate::config::{Feature, ServerConfig};
 pub(crate) fn add(config: &ServerConfig, peers: &Arc<Peers>, collectors: &mut Collectors) {
     let measured = Arc::clone(peers);
     collectors.add(move |page| measured.collect(page));
+    add_certificates(config, collectors);
+    let features = config.features.clone();
+    collectors.add(move |page| collect_features(&features, page));
+}
+
+/// What the report of a member's health needs beside the metrics of the member.
+pub(crate) fn health(config: &ServerConfig) -> Collectors {
+    let mut collectors = Collectors::default();
+    collectors.add(tenet_transport::collect_process);
+    add_certificates(config, &mut collectors);
+    collectors
+}
+
+fn add_certificates(config: &ServerConfig, collectors: &mut Collectors) {
     let tls = [("client", &config.client_tls), ("peer", &config.peer_tls)];
     let named = tls.into_iter();
     let certificates: Vec<(&str, PathBuf)> = named
         .filter_map(|(listener, tls)| Some((listener, tls.certificate()?.to_owned())))
         .collect();
     collectors.add(move |page| collect_certificates(&certificates, page));
-    let features = config.features.clone();
-    collectors.add(move |page| collect_features(&features, page));
 }
 
 fn collect_certificates(certificates: &[(&str, PathBuf)], page: &mut Page) {

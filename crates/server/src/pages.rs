@@ -20,6 +20,9 @@ const CPU_PROFILE: &str = "/debug/pprof/profile";
 pub(crate) struct ServedPages {
     #[cfg(feature = "web")]
     pub(crate) web: Option<Web>,
+    /// Knows whether authentication is enabled.
+    #[cfg(feature = "web")]
+    pub(crate) node: tenet_runtime::Node,
     /// Whether profiles of this process are served.
     pub(crate) profiles: bool,
 }
@@ -38,7 +41,7 @@ impl Pages for ServedPages {
         if let Some(web) = &self.web
             && tenet_web::has(request.uri().path())
         {
-            return Box::pin(web.answer(request, caller));
+            return Box::pin(web.answer(request, caller, self.node.auth_is_enabled()));
         }
         if request.uri().path() == log_level::PATH {
             return Box::pin(log_level::answer(request, caller));

@@ -80,10 +80,12 @@ impl<'a> Running<'a> {
             audit,
             tracer: spans.clone().map(|spans| spans as Arc<dyn Tracer>),
         };
-        let front = Front::new(LocalMember::new(node.clone(), authenticator), calls);
+        let backend = LocalMember::new(node.clone(), authenticator).with_peers(Arc::clone(&peers));
+        tokio::spawn(backend.clone().keep_timeline());
+        let front = Front::new(backend, calls);
         let compactions = compact_when_due(front.clone(), node.due_compactions());
         tokio::spawn(compactions);
-        let mut options = serve_options(config, connections_max, client_tls);
+        let mut options = serve_options(config, &node, connections_max, client_tls);
         metrics::add(config, &peers, &mut options.collectors);
         let serving = Serving::new(front, options);
         listeners::serve_metrics(&serving, listeners.metrics);
@@ -225,6 +227,7 @@ fn peer_settings(
         tls,
         hash_checks: config.hash_checks,
         authenticator,
+        health: metrics::health(config),
     }
 }
 
@@ -245,6 +248,7 @@ fn open_audit(config: &ServerConfig) -> Result<Option<(Audit, AuditLog)>, String
 
 fn serve_options(
     config: &ServerConfig,
+    node: &Node,
     connections_max: usize,
     tls: Option<ServerTls>,
 ) -> ServeOptions {
@@ -260,14 +264,17 @@ fn serve_options(
         access: config.access.clone(),
         tls,
         collectors: Collectors::default(),
-        pages: Some(Arc::new(pages(config))),
+        pages: Some(Arc::new(pages(config, node))),
         json: config.json,
         election_timeout: config.election_timeout(),
     }
 }
 
-fn pages(config: &ServerConfig) -> ServedPages {
+#[cfg_attr(not(feature = "web"), expect(unused_variables))]
+fn pages(config: &ServerConfig, node: &Node) -> ServedPages {
     ServedPages {
+        #[cfg(feature = "web")]
+        node: node.clone(),
         #[cfg(feature = "web")]
         web: match config.console {
             Console::Local => Some(Web::new(Audience::Local)),

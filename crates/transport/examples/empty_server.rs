@@ -14,8 +14,8 @@ use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
 use tenet_api::policy::Rights;
 use tenet_api::{
-    Answer, AuthService, Backend, Call, ClusterService, Fallback, Front, KvService, LeaseService,
-    MaintenanceService, Options, RangeAnswer, Status,
+    Answer, AuthService, Backend, BrowseService, Call, ClusterService, Fallback, Front, KvService,
+    LeaseService, MaintenanceService, Options, OverviewService, RangeAnswer, Status,
 };
 use tenet_base::ids::MemberId;
 use tenet_cli::go::Url;
@@ -115,6 +115,10 @@ impl KvService for Empty {
 impl LeaseService for Empty {}
 impl ClusterService for Empty {}
 impl AuthService for Empty {}
+
+impl BrowseService for Empty {}
+
+impl OverviewService for Empty {}
 
 impl MaintenanceService for Empty {
     fn status(&self, call: &Call, request: pb::StatusRequest) -> impl Answer<pb::StatusResponse> {

@@ -1,15 +1,17 @@
-//! The pages for browsers: the Raft lab.
+//! The pages for browsers: the console and the Raft lab.
 //!
-//! A page can start computations on this machine, so only callers in an [`Audience`] may open it.
+//! Only callers in an [`Audience`] may open them: the lab starts computations on this machine. The
+//! console is only files; it calls the API like any other client.
 
 mod audience;
+mod console;
 mod lab;
 mod page;
 mod program;
+mod response;
 mod runner;
 
 pub use audience::Audience;
-pub use lab::has;
 pub use program::main;
 
 use bytes::Bytes;
@@ -18,6 +20,12 @@ use http_body_util::Full;
 use lab::Lab;
 use std::error::Error;
 use tenet_api::Caller;
+
+/// Whether a path belongs to a page.
+#[must_use]
+pub fn has(path: &str) -> bool {
+    console::has(path) || lab::has(path)
+}
 
 /// The pages of a server.
 #[derive(Debug)]
@@ -37,15 +45,23 @@ impl Web {
     }
 
     /// Handles a request for a page.
-    pub async fn answer<D>(&self, request: Request<D>, caller: &Caller) -> Response<Full<Bytes>>
+    pub async fn answer<D>(
+        &self,
+        request: Request<D>,
+        caller: &Caller,
+        auth_enabled: bool,
+    ) -> Response<Full<Bytes>>
     where
         D: http_body::Body<Data = Bytes>,
         D::Error: Into<Box<dyn Error + Send + Sync>>,
     {
-        if self.audience.admits(caller) {
-            self.lab.answer(request).await
-        } else {
+        let path = request.uri().path();
+        if !self.audience.admits(caller, path, auth_enabled) {
             audience::rejection()
+        } else if console::has(path) {
+            console::answer(&request)
+        } else {
+            self.lab.answer(request).await
         }
     }
 }

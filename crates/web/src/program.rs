@@ -1,6 +1,7 @@
 //! The program `tenet lab`, which serves the Raft lab without a cluster, or prints a run.
 
 use crate::lab::{self, Lab};
+use crate::response::moved;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use hyper::service::service_fn;
@@ -206,7 +207,7 @@ async fn accept(listener: TcpListener) -> Result<(), String> {
             let service = service_fn(|request| async {
                 Ok::<_, Infallible>(match lab::has(http::Request::uri(&request).path()) {
                     true => lab.answer(request).await,
-                    false => lab::moved("/lab/"),
+                    false => moved("/lab/"),
                 })
             });
             // An error ends only this connection. The page opens a new one.

@@ -252,9 +252,12 @@ fn labels(row: &Description) -> [(&'static str, &'static str); 3] {
 }
 
 /// Whether a method has series before its first call. etcd registers two services too late for
-/// that.
+/// that, and those of the console would add 200 series to every scrape.
 fn is_shown_at_zero(row: &Description) -> bool {
-    !matches!(row.service, "v3lockpb.Lock" | "v3electionpb.Election")
+    !matches!(
+        row.service,
+        "v3lockpb.Lock" | "v3electionpb.Election" | "tenetpb.Browse" | "tenetpb.Overview"
+    )
 }
 
 /// Counts calls by the API version of the client. Clients can send any text, so the number of
@@ -332,14 +335,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_methods_but_lock_and_election_start_at_zero() {
+    fn all_methods_but_lock_election_and_console_start_at_zero() {
         let metrics = CallMetrics::new(false);
         let mut page = Page::new();
         metrics.collect(&mut page);
         let text = page.print();
         let count = |start: &str| text.lines().filter(|line| line.starts_with(start)).count();
-        // Two methods of Lock and five of Election.
-        let shown = Method::all().count() - 7;
+        // Two methods of Lock, five of Election, seven of Browse and three of Overview.
+        let shown = Method::all().count() - 17;
         assert_eq!(count("grpc_server_started_total{"), shown);
         assert_eq!(count("grpc_server_handled_total{"), shown * CODES);
         assert!(text.contains(

@@ -1,6 +1,6 @@
 //! Handles messages and requests from peers.
 
-use super::{Peers, corruption, snapshots};
+use super::{Peers, corruption, own_report, snapshots};
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_api::Token;
@@ -15,6 +15,7 @@ use tenet_proto::etcdserverpb::{
 };
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
+use tenet_proto::tenetpb::SelfReport;
 use tenet_proto::{ApiError, Versions};
 use tenet_runtime::InstallSnapshotError;
 use tenet_state::Member;
@@ -82,6 +83,10 @@ impl Handler for Peers {
 
     fn versions(&self) -> Versions {
         self.node.versions()
+    }
+
+    fn self_report(&self) -> Option<SelfReport> {
+        Some(own_report(&self.node, Some(self)))
     }
 
     fn promote(

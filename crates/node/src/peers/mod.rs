@@ -11,12 +11,14 @@ mod handler;
 mod join;
 mod newcomer;
 mod outlet;
+mod reports;
 mod snapshots;
 mod versions;
 
 pub use corruption::check_at_start;
 pub use join::join;
 pub use newcomer::check_founder;
+pub(crate) use reports::own_report;
 
 use crate::auth::Authenticator;
 use crate::metrics::collect_peers;
@@ -25,7 +27,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tenet_api::metrics::Page;
+use tenet_api::metrics::{Collectors, Page};
 use tenet_base::MemberId;
 use tenet_peer::{Client, PeerServer, PeerUrl, Transport};
 use tenet_runtime::{ETCD_VERSION, Node};
@@ -85,6 +87,8 @@ pub struct PeerSettings {
     pub hash_checks: HashChecks,
     /// Checks the users of forwarded requests.
     pub authenticator: Arc<Authenticator>,
+    /// The metrics of the process and its certificates, for the report of its health.
+    pub health: Collectors,
 }
 
 /// The connection of a member to its peers.
@@ -94,6 +98,7 @@ pub struct Peers {
     tls: Option<ServerTls>,
     snapshot_dir: PathBuf,
     authenticator: Arc<Authenticator>,
+    health: Collectors,
     /// The members that are known before the log is applied.
     initial_members: Vec<(MemberId, Vec<String>)>,
     transport: OnceLock<Transport>,
@@ -124,6 +129,7 @@ impl Peers {
             tls: settings.tls.server,
             snapshot_dir: settings.snapshot_dir,
             authenticator: settings.authenticator,
+            health: settings.health,
             initial_members,
             transport: OnceLock::new(),
             peer_urls: Mutex::default(),

@@ -1,7 +1,7 @@
 //! Handles the calls between members that carry no Raft messages: members, versions, leases,
 //! hashes.
 //!
-//! Paths, statuses and texts are etcd's, except for the path that renews many leases at once.
+//! Paths, statuses and texts are etcd's, except for the paths below `/tenet/`.
 
 use super::PeerServer;
 use super::response::{ServerResponse, error, good, last, of_type, wrong_method};
@@ -179,6 +179,14 @@ impl PeerServer {
             ),
         };
         self.with_cluster(answer)
+    }
+
+    /// `GET /tenet/report`.
+    pub(super) fn self_report(&self, request: &Request<Incoming>) -> ServerResponse {
+        wrong_method(request, &Method::GET).unwrap_or_else(|| match self.handler().self_report() {
+            Some(report) => good(PROTOBUF, report.encode_to_vec()),
+            None => error(StatusCode::NOT_FOUND, "404 page not found"),
+        })
     }
 
     /// `GET /version`.

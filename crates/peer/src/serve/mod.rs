@@ -19,7 +19,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::limits::{PEER_CONNECTIONS_MAX, PEER_SILENCE_MS, PEER_SNAPSHOTS_RECEIVED_MAX};
-use tenet_proto::peer::RENEWALS_PATH;
+use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH};
 use tenet_tls::ServerTls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Semaphore;
@@ -121,6 +121,7 @@ impl PeerServer {
             "/members/hashkv" => self.hash_kv(request).await,
             "/leases" => self.keep_alive(request).await,
             RENEWALS_PATH => self.keep_alive_all(request).await,
+            REPORT_PATH => self.self_report(&request),
             "/leases/internal" => self.time_to_live(request).await,
             "/downgrade/enabled" => self.downgrade_enabled(&request).await,
             "/version" => self.version(&request),

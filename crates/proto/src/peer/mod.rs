@@ -23,6 +23,9 @@ pub use message::MessageDecoder;
 pub use renewals::{RENEWALS_PATH, decode_renewals, encode_renewals};
 pub use snapshot::{Form, SnapshotDecoder};
 
+/// The path at which a member has its [`SelfReport`](crate::tenetpb::SelfReport). etcd lacks it.
+pub const REPORT_PATH: &str = "/tenet/report";
+
 /// Why a stream cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamError {

@@ -1,7 +1,6 @@
 //! Runs reads that may wait for the medium on blocking threads, a limited number at a time.
 
 use std::sync::Arc;
-use tenet_base::limits::COLD_READS_MAX;
 use tenet_proto::ApiError;
 use tokio::sync::Semaphore;
 
@@ -10,8 +9,8 @@ use tokio::sync::Semaphore;
 pub(crate) struct ColdReads(Arc<Semaphore>);
 
 impl ColdReads {
-    pub(crate) fn new() -> ColdReads {
-        ColdReads(Arc::new(Semaphore::new(COLD_READS_MAX)))
+    pub(crate) fn new(count_max: usize) -> ColdReads {
+        ColdReads(Arc::new(Semaphore::new(count_max)))
     }
 
     /// Runs `work` on a blocking thread. The permit is held until `work` is done, even if the
@@ -42,10 +41,11 @@ impl ColdReads {
 mod tests {
     use super::*;
     use std::sync::atomic::{AtomicUsize, Ordering};
+    use tenet_base::limits::COLD_READS_MAX;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_permit_is_held_until_the_work_is_done_even_if_the_client_is_gone() {
-        let pool = ColdReads::new();
+        let pool = ColdReads::new(COLD_READS_MAX);
         let running = Arc::new(AtomicUsize::new(0));
         let (release, released) = std::sync::mpsc::channel::<()>();
         let released = Arc::new(parking_lot::Mutex::new(released));

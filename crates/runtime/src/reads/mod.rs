@@ -3,6 +3,7 @@
 //! All clients share one [`ReadBudget`] and one [`ColdReads`]. Both are per member, not per
 //! connection, so a slow or large read takes no more than its share from the others.
 
+mod browse;
 mod budget;
 mod cold;
 mod long;

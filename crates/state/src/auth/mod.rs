@@ -97,6 +97,12 @@ impl Auth {
         self.users.get(name)
     }
 
+    /// A role by its name.
+    #[must_use]
+    pub fn role(&self, name: &str) -> Option<&Role> {
+        self.roles.get(name)
+    }
+
     /// The stored switch; `None` if authentication was never enabled.
     pub(crate) fn switch(&self) -> Option<bool> {
         self.was_enabled.then_some(self.enabled)

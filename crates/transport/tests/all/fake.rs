@@ -11,8 +11,9 @@ use std::time::Duration;
 use tenet_api::metrics::Page;
 use tenet_api::policy::Rights;
 use tenet_api::{
-    Answer, AuthService, Backend, Call, ClusterService, Fallback, KvService, LeaseService,
-    LongRange, MaintenanceService, Messages, Pulled, RangeAnswer, RangeChunks, Status, WatchStream,
+    Answer, AuthService, Backend, BrowseService, Call, ClusterService, Fallback, KvService,
+    LeaseService, LongRange, MaintenanceService, Messages, OverviewService, Pulled, RangeAnswer,
+    RangeChunks, Status, WatchStream,
 };
 use tenet_base::ids::MemberId;
 use tenet_proto::etcdserverpb as pb;
@@ -413,6 +414,10 @@ impl MaintenanceService for Fake {
 }
 
 impl AuthService for Fake {}
+
+impl BrowseService for Fake {}
+
+impl OverviewService for Fake {}
 
 impl Backend for Fake {
     type LongRange = FakeLong;

@@ -250,8 +250,9 @@ pub static CONSOLE: Flag = Flag::new(
     "console",
     Kind::Choice(&["local", "all", "off"]),
     "local",
-    "Who may open the pages for browsers (/lab/): `local` for callers on this machine and those with \
-     a client certificate, `all`, or `off`.",
+    "Who may open the pages for browsers (/console/, /lab/): `local` for callers on this machine and \
+     those with a client certificate, and the console for all while authentication is enabled; \
+     `all`; or `off`.",
 )
 .in_file();
 

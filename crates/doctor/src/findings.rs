@@ -3,7 +3,7 @@
 use tenet_cli::print::size::bytes_si;
 use tenet_proto::etcdserverpb::{AlarmType, StatusResponse};
 
-use super::{Cluster, Seen};
+use crate::{Cluster, Seen};
 
 /// Entries by which a member may be behind without a reason.
 const BEHIND_MAX: u64 = 10_000;
@@ -23,7 +23,7 @@ const CERTIFICATE_DAYS_MIN: f64 = 21.0;
 
 /// How bad something is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Weight {
+pub enum Weight {
     /// Requests fail.
     Critical,
     /// It will fail if nothing is done.
@@ -33,7 +33,9 @@ pub(super) enum Weight {
 }
 
 impl Weight {
-    pub(super) fn name(self) -> &'static str {
+    /// Its name in capitals.
+    #[must_use]
+    pub fn name(self) -> &'static str {
         match self {
             Weight::Critical => "CRITICAL",
             Weight::Warning => "WARNING",
@@ -44,11 +46,13 @@ impl Weight {
 
 /// Something that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finding {
-    pub(super) weight: Weight,
-    pub(super) what: String,
+pub struct Finding {
+    /// How bad it is.
+    pub weight: Weight,
+    /// What is wrong, in one sentence.
+    pub what: String,
     /// What to do, in sentences and commands.
-    pub(super) remedy: String,
+    pub remedy: String,
 }
 
 fn finding(weight: Weight, what: String, remedy: impl Into<String>) -> Option<Finding> {
@@ -61,7 +65,8 @@ fn finding(weight: Weight, what: String, remedy: impl Into<String>) -> Option<Fi
 }
 
 /// All findings, the worst first.
-pub(super) fn of(cluster: &Cluster) -> Vec<Finding> {
+#[must_use]
+pub fn findings(cluster: &Cluster) -> Vec<Finding> {
     let mut found: Vec<Finding> = Vec::new();
     found.extend(cluster.leader());
     found.extend(cluster.alarms.iter().filter_map(|alarm| {
@@ -89,10 +94,13 @@ impl Cluster {
             .filter_map(|seen| seen.status.as_ref().ok())
     }
 
-    /// The highest index that a member has applied.
-    pub(super) fn newest_index(&self) -> u64 {
+    /// The entries that a member has applied fewer than the foremost one; `None` if its status does
+    /// not tell.
+    #[must_use]
+    pub fn behind(&self, status: &StatusResponse) -> Option<u64> {
+        status.header.as_ref()?;
         let applied = self.answers().map(|status| status.raft_applied_index);
-        applied.max().unwrap_or(0)
+        Some(applied.max()?.saturating_sub(status.raft_applied_index))
     }
 
     fn voters(&self) -> impl Iterator<Item = &Seen> {
@@ -199,7 +207,7 @@ impl Cluster {
     }
 
     fn lag(&self, seen: &Seen, status: &StatusResponse) -> Option<Finding> {
-        let behind = self.newest_index() - status.raft_applied_index;
+        let behind = self.behind(status)?;
         if behind <= BEHIND_MAX {
             return None;
         }
@@ -212,7 +220,7 @@ impl Cluster {
     }
 
     fn learner(&self, seen: &Seen, status: &StatusResponse) -> Option<Finding> {
-        let ready = self.newest_index() - status.raft_applied_index <= BEHIND_MAX;
+        let ready = self.behind(status)? <= BEHIND_MAX;
         if !seen.member.is_learner || !ready {
             return None;
         }
@@ -421,8 +429,8 @@ fn certificates(seen: &Seen) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::page::Page;
     use super::*;
+    use crate::page::Page;
     use std::time::{Duration, UNIX_EPOCH};
     use tenet_proto::etcdserverpb::{AlarmMember, Member, ResponseHeader};
 
@@ -466,7 +474,7 @@ mod tests {
     fn after(change: impl FnOnce(&mut Cluster)) -> Vec<String> {
         let mut cluster = three();
         change(&mut cluster);
-        let found = of(&cluster).into_iter();
+        let found = findings(&cluster).into_iter();
         found
             .map(|finding| {
                 format!(
@@ -489,6 +497,15 @@ mod tests {
     #[test]
     fn a_sound_cluster_has_no_findings() {
         expect(&after(|_| {}), &[]);
+    }
+
+    #[test]
+    fn a_member_that_tells_only_its_version_is_not_behind() {
+        let terse = StatusResponse {
+            version: "3.7.1".to_owned(),
+            ..StatusResponse::default()
+        };
+        expect(&after(|cluster| *status(cluster, 2) = terse), &[]);
     }
 
     #[test]

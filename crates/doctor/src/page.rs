@@ -6,17 +6,35 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// The histogram of the duration of a sync of the WAL.
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket";
 
+/// How the names of all series begin that a finding depends on.
+const NEEDED: [&str; 7] = [
+    SYNC,
+    "etcd_disk_backend_snapshot_duration_seconds_count",
+    "etcd_server_leader_changes_seen_total",
+    "os_fd_",
+    "process_start_time_seconds",
+    "tenet_time_seconds",
+    "tenet_tls_certificate_days_left",
+];
+
+/// The lines of a metrics page that findings depend on.
+pub fn needed_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines()
+        .filter(|line| NEEDED.iter().any(|name| line.starts_with(name)))
+}
+
 /// A metrics page, and when it was read.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Page {
+pub struct Page {
     values: BTreeMap<String, f64>,
     read_unix_s: f64,
 }
 
 impl Page {
-    pub(super) fn parse(text: &str, now: SystemTime) -> Page {
-        let lines = text.lines().filter(|line| !line.starts_with('#'));
-        let values = lines.filter_map(|line| {
+    /// Reads a page in the text format of Prometheus.
+    #[must_use]
+    pub fn parse(text: &str, now: SystemTime) -> Page {
+        let values = needed_lines(text).filter_map(|line| {
             let (name, value) = line.rsplit_once(' ')?;
             Some((name.to_owned(), value.parse().ok()?))
         });
@@ -29,20 +47,20 @@ impl Page {
     }
 
     /// A series with its labels, as it stands on the page.
-    pub(super) fn value(&self, series: &str) -> Option<f64> {
+    pub(crate) fn value(&self, series: &str) -> Option<f64> {
         self.values.get(series).copied()
     }
 
     /// All series of a family, with their labels.
-    pub(super) fn family<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
+    pub(crate) fn family<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
         let from = self.values.range(name.to_owned()..);
         let family = from.take_while(move |(series, _)| series.starts_with(name));
         family.map(|(series, value)| (series.as_str(), *value))
     }
 
-    /// The time within which 99 of 100 syncs of the WAL ended, as the upper bound of its bucket.
-    /// `None` if there were too few to tell.
-    pub(super) fn sync_p99_s(&self) -> Option<f64> {
+    /// Ascending bounds in seconds, each with the number of syncs of the WAL that took no longer.
+    #[must_use]
+    pub fn syncs(&self) -> Vec<(f64, f64)> {
         let bound = |series: &str| -> Option<f64> {
             let text = series.split("le=\"").nth(1)?.split('"').next()?;
             text.parse().ok()
@@ -52,19 +70,28 @@ impl Page {
             .filter_map(|(series, count)| Some((bound(series)?, count)))
             .collect();
         buckets.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        buckets
+    }
+
+    /// The time within which 99 of 100 syncs of the WAL ended, as the upper bound of its bucket.
+    /// `None` if there were too few to tell.
+    #[must_use]
+    pub fn sync_p99_s(&self) -> Option<f64> {
+        let buckets = self.syncs();
         let (_, total) = *buckets.last()?;
         let reached = buckets.iter().find(|(_, count)| *count >= total * 0.99);
         reached.filter(|_| total >= 100.0).map(|(bound, _)| *bound)
     }
 
     /// Seconds since the start of the process.
-    pub(super) fn uptime_s(&self) -> Option<f64> {
+    #[must_use]
+    pub fn uptime_s(&self) -> Option<f64> {
         let start = self.value("process_start_time_seconds")?;
         Some((self.read_unix_s - start).max(0.0))
     }
 
     /// Seconds by which the clock of the member is ahead of this machine's.
-    pub(super) fn clock_ahead_s(&self) -> Option<f64> {
+    pub(crate) fn clock_ahead_s(&self) -> Option<f64> {
         Some(self.value("tenet_time_seconds")? - self.read_unix_s)
     }
 }

@@ -2,10 +2,7 @@
 //! and what to type.
 //!
 //! It asks each member for its status and reads its metrics, so it also works with etcd. What
-//! follows from the answers is in [`findings`].
-
-mod findings;
-mod page;
+//! follows from the answers is in [`tenet_doctor`].
 
 use std::time::{Duration, SystemTime};
 
@@ -14,7 +11,8 @@ use serde_json::json;
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::print::table;
 use tenet_client::Client;
-use tenet_proto::etcdserverpb::{AlarmMember, Member, StatusResponse};
+use tenet_doctor::{Cluster, Finding, Page, Seen, Weight, findings};
+use tenet_proto::etcdserverpb::{Member, StatusResponse};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -23,8 +21,6 @@ use crate::display::Format;
 use crate::failure::{Exit, Failure, error_text};
 use crate::invocation::{Invocation, Session};
 use crate::tree::{Command, Run, Section};
-use findings::{Finding, Weight};
-use page::Page;
 
 pub(super) static COMMAND: Command = Command {
     long: "Looks at all members: leader, alarms, space, lag, disks, clocks, versions, certificates,\n\
@@ -42,30 +38,13 @@ pub(super) static COMMAND: Command = Command {
 /// How long a member may take to respond.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// A member and what it answered.
-#[derive(Clone, Debug)]
-struct Seen {
-    member: Member,
-    status: Result<StatusResponse, String>,
-    page: Page,
-}
-
-/// What is known of a cluster.
-#[derive(Clone, Debug)]
-struct Cluster {
-    seen: Vec<Seen>,
-    alarms: Vec<AlarmMember>,
-    /// The name of this program, for what to type.
-    program: &'static str,
-}
-
 fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let mut session = invocation.session()?;
     // What fails is in the findings.
     session.config.observer = None;
     let program = invocation.program;
     let cluster = look(invocation, &session, program)?;
-    let findings = findings::of(&cluster);
+    let findings = findings(&cluster);
     match session.display.format {
         Format::Json => print_json(&cluster, &findings)?,
         _ => print(&cluster, &findings)?,
@@ -132,33 +111,7 @@ async fn ask(member: Member, client: Option<Client>) -> Seen {
     }
 }
 
-impl Seen {
-    /// The name that people know it by.
-    fn name(&self) -> String {
-        let url = self
-            .member
-            .client_urls
-            .first()
-            .or(self.member.peer_urls.first());
-        match (self.member.name.as_str(), url) {
-            ("", Some(url)) => url.clone(),
-            (name, Some(url)) => format!("{name} ({url})"),
-            (name, None) => name.to_owned(),
-        }
-    }
-
-    fn role(&self) -> &'static str {
-        match &self.status {
-            Err(_) => "no answer",
-            Ok(_) if self.member.is_learner => "learner",
-            Ok(status) if status.leader == self.member.id => "leader",
-            Ok(_) => "follower",
-        }
-    }
-}
-
 fn print(cluster: &Cluster, findings: &[Finding]) -> Result<(), Failure> {
-    let newest = cluster.newest_index();
     let rows: Vec<Vec<String>> = cluster
         .seen
         .iter()
@@ -180,7 +133,7 @@ fn print(cluster: &Cluster, findings: &[Finding]) -> Result<(), Failure> {
                 seen.role().to_owned(),
                 status.version.clone(),
                 shown(format!("{}{quota}", bytes(status.db_size_in_use))),
-                shown((newest - status.raft_applied_index.min(newest)).to_string()),
+                shown(cluster.behind(status).unwrap_or(0).to_string()),
                 sync.map_or_else(String::new, |p99_s| format!("{:.0} ms", p99_s * 1e3)),
             ]
         })

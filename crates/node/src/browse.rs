@@ -1,0 +1,213 @@
+//! The Browse service on this member.
+//!
+//! The rights of the caller are checked anew for each step of a query, and no step follows once the
+//! caller has gone.
+
+use crate::LocalMember;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tenet_api::{BrowseService, Call, Messages, Status};
+use tenet_base::Revision;
+use tenet_base::limits::SEPARATOR_BYTES_MAX;
+use tenet_browse::{Changes, Children, History, Outline, Query, Search};
+use tenet_proto::tenetpb::{self as pb, Moment, Span};
+use tenet_proto::{ApiError, Code};
+
+impl BrowseService for LocalMember {
+    async fn children(
+        &self,
+        call: &Call,
+        request: pb::ChildrenRequest,
+    ) -> Result<pb::ChildrenResponse, Status> {
+        check_separator(&request.separator)?;
+        let span = self.admit(request.span.as_ref()).await?;
+        let (_, mut response) = self
+            .respond(call, &span, Children::new(&span, &request))
+            .await?;
+        response.header = Some(self.node.header());
+        Ok(response)
+    }
+
+    async fn outline(
+        &self,
+        call: &Call,
+        request: pb::OutlineRequest,
+    ) -> Result<pb::OutlineResponse, Status> {
+        check_separator(&request.separator)?;
+        let span = self.admit(request.span.as_ref()).await?;
+        let (_, mut response) = self
+            .respond(call, &span, Outline::new(&span, &request))
+            .await?;
+        response.header = Some(self.node.header());
+        Ok(response)
+    }
+
+    async fn changes(
+        &self,
+        call: &Call,
+        request: pb::ChangesRequest,
+    ) -> Result<pb::ChangesResponse, Status> {
+        let span = self.admit(request.span.as_ref()).await?;
+        let (_, mut response) = self
+            .respond(call, &span, Changes::new(&span, &request))
+            .await?;
+        response.header = Some(self.node.header());
+        Ok(response)
+    }
+
+    async fn history(
+        &self,
+        call: &Call,
+        request: pb::HistoryRequest,
+    ) -> Result<pb::HistoryResponse, Status> {
+        let span = self.admit(request.span.as_ref()).await?;
+        if !span.range_end.is_empty() {
+            return Err(invalid("a history is that of one key; leave out range_end"));
+        }
+        let (_, mut response) = self
+            .respond(call, &span, History::new(&span, request.limit))
+            .await?;
+        response.header = Some(self.node.header());
+        Ok(response)
+    }
+
+    async fn search(
+        &self,
+        call: &Call,
+        request: pb::SearchRequest,
+    ) -> Result<impl Messages<pb::SearchResponse> + 'static, Status> {
+        let span = self.admit(request.span.as_ref()).await?;
+        let (who, searched) = (self.user_of(call), span.clone());
+        let compiled = self
+            .node
+            .browse(&span, &who, move |_| Ok(Search::new(&searched, &request)));
+        let search = compiled.await?.map_err(invalid)?;
+        Ok(Matches {
+            member: self.clone(),
+            call: call.clone(),
+            span,
+            search: Some(search),
+        })
+    }
+
+    async fn timeline(
+        &self,
+        _: &Call,
+        _: pb::TimelineRequest,
+    ) -> Result<pb::TimelineResponse, Status> {
+        let compact_revision = self.compact_revision();
+        let moments = self.timeline.lock().since(compact_revision);
+        Ok(pb::TimelineResponse {
+            header: Some(self.node.header()),
+            compact_revision,
+            moments,
+        })
+    }
+
+    async fn decode(
+        &self,
+        _: &Call,
+        request: pb::DecodeRequest,
+    ) -> Result<pb::DecodeResponse, Status> {
+        let decode = move || {
+            let object = tenet_kubernetes::object(&request.value);
+            object.map(|object| object.map(|object| object.to_string()))
+        };
+        let json = self.node.compute(decode).await?.map_err(invalid)?;
+        Ok(pb::DecodeResponse {
+            header: Some(self.node.header()),
+            json: json.unwrap_or_default(),
+        })
+    }
+}
+
+impl LocalMember {
+    /// Notes the newest revision at each full second, once the member has caught up. Never completes.
+    pub async fn keep_timeline(self) {
+        self.node.ready().await;
+        loop {
+            let now = SystemTime::now()
+                .duration_since(UNIX_EPOCH)
+                .unwrap_or_default();
+            let revision = self.node.views().load().revision().get();
+            self.timeline.lock().note(Moment {
+                unix_s: now.as_secs() as i64,
+                revision,
+            });
+            tokio::time::sleep(Duration::from_secs(now.as_secs() + 1).saturating_sub(now)).await;
+        }
+    }
+
+    /// The compact revision; zero if there was no compaction.
+    pub(crate) fn compact_revision(&self) -> i64 {
+        self.node
+            .views()
+            .load()
+            .compact_revision()
+            .map_or(0, Revision::get)
+    }
+
+    /// Waits until this member is as current as the span of a request demands.
+    async fn admit(&self, span: Option<&Span>) -> Result<Span, ApiError> {
+        let span = span.ok_or(ApiError::EmptyKey)?;
+        if !span.serializable {
+            if self.node.is_learner() {
+                return Err(ApiError::NotSupportedForLearner);
+            }
+            self.node.await_newest().await?;
+        }
+        Ok(span.clone())
+    }
+
+    /// Runs a query up to its next response.
+    async fn respond<Q: Query>(
+        &self,
+        call: &Call,
+        span: &Span,
+        mut query: Q,
+    ) -> Result<(Q, Q::Response), Status> {
+        loop {
+            let who = self.user_of(call);
+            let step = self
+                .node
+                .browse(span, &who, move |view| Ok((query.step(view)?, query)));
+            match step.await? {
+                (Some(response), query) => return Ok((query, response)),
+                (None, unfinished) => query = unfinished,
+            }
+        }
+    }
+}
+
+/// The responses of a search.
+struct Matches {
+    member: LocalMember,
+    call: Call,
+    span: Span,
+    /// `None` after an error.
+    search: Option<Search>,
+}
+
+impl Messages<pb::SearchResponse> for Matches {
+    async fn next(&mut self) -> Option<Result<pb::SearchResponse, Status>> {
+        let search = self.search.take().filter(|search| !search.has_ended())?;
+        let stepped = self.member.respond(&self.call, &self.span, search).await;
+        Some(stepped.map(|(search, mut response)| {
+            self.search = Some(search);
+            response.header = Some(self.member.node.header());
+            response
+        }))
+    }
+}
+
+fn check_separator(separator: &[u8]) -> Result<(), Status> {
+    match separator.len() {
+        ..=SEPARATOR_BYTES_MAX => Ok(()),
+        len => Err(invalid(format!(
+            "the separator has {len} bytes; shorten it to {SEPARATOR_BYTES_MAX}"
+        ))),
+    }
+}
+
+fn invalid(why: impl std::fmt::Display) -> Status {
+    Status::new(Code::InvalidArgument, why.to_string())
+}

@@ -1,0 +1,56 @@
+//! The reports in which members tell each other their status and health.
+
+use super::Peers;
+use crate::metrics;
+use std::time::{Duration, Instant};
+use tenet_api::metrics::Page;
+use tenet_base::MemberId;
+use tenet_base::limits::PEER_REPORT_MS;
+use tenet_peer::CallError;
+use tenet_proto::etcdserverpb::StatusResponse;
+use tenet_proto::tenetpb::SelfReport;
+use tenet_runtime::Node;
+use tokio::time::timeout;
+
+/// The report of this member. It has no keys and no names of users.
+pub(crate) fn own_report(node: &Node, peers: Option<&Peers>) -> SelfReport {
+    let mut page = Page::new();
+    metrics::collect(node, &mut page);
+    if let Some(peers) = peers {
+        peers.health.collect(&mut page);
+    }
+    let text = page.print();
+    SelfReport {
+        status: Some(node.status()),
+        metrics: tenet_doctor::needed_lines(&text)
+            .collect::<Vec<_>>()
+            .join("\n"),
+    }
+}
+
+impl Peers {
+    /// The report of a peer and the time of a round trip to it, or why it does not answer.
+    pub(crate) async fn report_of(&self, id: MemberId) -> Result<(SelfReport, Duration), String> {
+        match timeout(Duration::from_millis(PEER_REPORT_MS), self.ask_report(id)).await {
+            Ok(answer) => answer.map_err(|error| error.to_string()),
+            Err(_) => Err(format!("no response within {PEER_REPORT_MS} ms")),
+        }
+    }
+
+    async fn ask_report(&self, id: MemberId) -> Result<(SelfReport, Duration), CallError> {
+        let urls = self.urls_of(id);
+        let report = self.client.self_report(&urls).await?;
+        // The connection is open by now, and this request takes the peer no work.
+        let begin = Instant::now();
+        let versions = self.client.versions(&urls).await?;
+        let report = report.unwrap_or_else(|| SelfReport {
+            status: Some(StatusResponse {
+                version: versions.server,
+                leader: self.node.leader().map_or(0, MemberId::get),
+                ..StatusResponse::default()
+            }),
+            metrics: String::new(),
+        });
+        Ok((report, begin.elapsed()))
+    }
+}
