@@ -1,0 +1,32 @@
+// Ranges of keys.
+
+import { prefixEnd, toWire, type Bytes } from "../api/bytes.ts";
+
+/** The keys from `key` to before `end`. An `end` of "\0" means that there is none. */
+export interface Span {
+  key: Bytes;
+  end: Bytes;
+}
+
+export const under = (prefix: Bytes): Span => ({ key: prefix || "\0", end: prefixEnd(prefix) });
+export const only = (key: Bytes): Span => ({ key, end: `${key}\0` });
+export const has = (span: Span, key: Bytes) => span.key <= key && (span.end === "\0" || key < span.end);
+
+/** The keys that are in both, if there can be any. */
+export function overlap(a: Span, b: Span): Span | undefined {
+  const key = a.key > b.key ? a.key : b.key;
+  const end = [a.end, b.end].filter((end) => end !== "\0").sort()[0] ?? "\0";
+  return has({ key, end }, key) ? { key, end } : undefined;
+}
+
+export const bounds = ({ key, end }: Span) => ({ key: toWire(key), range_end: toWire(end) });
+
+/**
+ * The fields of a read; an empty revision means the newest. It is serializable, so that keys can be
+ * looked at without a quorum. Every change is guarded, so a stale read does no harm.
+ */
+export const reading = (span: Span, revision = "") => ({
+  ...bounds(span),
+  revision: revision || "0",
+  serializable: true,
+});

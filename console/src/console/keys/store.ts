@@ -1,0 +1,54 @@
+// Reads of single keys, and writes that happen only if nobody else was quicker.
+
+import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
+import { call } from "../api/client.ts";
+import type { KeyValue, RangeResponse, TxnResponse } from "../api/messages.ts";
+import { bounds, reading, type Span } from "./span.ts";
+
+export const readingKey = (key: Bytes, revision = "") => reading({ key, end: "" }, revision);
+
+export async function readKey(key: Bytes, revision = "", signal?: AbortSignal): Promise<KeyValue | null> {
+  return (await call<RangeResponse>("kv/range", readingKey(key, revision), signal)).kvs?.[0] ?? null;
+}
+
+export async function readValue(key: Bytes, revision: string, signal?: AbortSignal): Promise<Bytes | null> {
+  const found = await readKey(key, revision, signal);
+  return found && fromWire(found.value);
+}
+
+/** The condition that a key was last written at this revision, or with "0" that it does not exist. */
+export const isAt = (key: Bytes, revision: string) => ({
+  key: toWire(key),
+  target: "MOD",
+  mod_revision: revision,
+});
+
+/** The condition that no key of a span was put after this revision. */
+export const isNotAfter = (span: Span, revision: string) => ({
+  ...bounds(span),
+  target: "MOD",
+  result: "LESS",
+  mod_revision: String(BigInt(revision) + 1n),
+});
+
+/** Puts a key, which keeps its lease, if it is still as it was seen. Otherwise returns what it is now. */
+export async function save(key: Bytes, value: Bytes, seen: KeyValue | null) {
+  const { succeeded = false, responses } = await call<TxnResponse>("kv/txn", {
+    compare: [isAt(key, seen?.mod_revision ?? "0")],
+    success: [
+      { request_put: { key: toWire(key), value: toWire(value), ignore_lease: Boolean(seen?.lease) } },
+    ],
+    failure: [{ request_range: { key: toWire(key) } }],
+  });
+  return { succeeded, theirs: responses?.[0]?.response_range?.kvs?.[0] ?? null };
+}
+
+/** Deletes the keys of a span, unless one was put after the revision that was seen. */
+export async function remove(span: Span, seen: string) {
+  const { succeeded } = await call<TxnResponse>("kv/txn", {
+    compare: [isNotAfter(span, seen)],
+    success: [{ request_delete_range: bounds(span) }],
+  });
+  if (!succeeded)
+    throw new Error("Nothing was deleted: someone else has written here meanwhile. Look at it again first.");
+}
