@@ -7,10 +7,19 @@ import { chromium, type Browser, type Page } from "playwright-core";
 
 export const TENET = process.env.TENET ?? "../target/ci/tenet";
 
+const DISABLED_FEATURES = [
+  // The popups of the address bar cost more CPU for each window than most tests do.
+  "WebUIOmniboxPopup,WebUIOmniboxAimPopup",
+  // This list replaces Playwright's, which keeps navigation predictable and the browser off the network.
+  "AvoidUnnecessaryBeforeUnloadCheckSync,DestroyProfileOnBrowserClose,PaintHolding",
+  "HttpsUpgrades,HttpsFirstBalancedModeAutoEnable,LensOverlay,MediaRouter,OptimizationHints",
+  "NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch",
+];
+
 export function launch(): Promise<Browser> {
   return chromium.launch({
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox"],
+    args: ["--no-sandbox", `--disable-features=${DISABLED_FEATURES}`],
   });
 }
 
@@ -32,7 +41,9 @@ export async function audit(page: Page): Promise<string[]> {
   if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(axe.source);
   return page.evaluate(async () => {
     const loaded = (globalThis as unknown as { axe: typeof axe }).axe;
-    const { violations } = await loaded.run({ resultTypes: ["violations"] });
+    const run = async () => (await loaded.run({ resultTypes: ["violations"] })).violations;
+    // A live page may replace an element while axe looks at it. A real fault is found again.
+    const violations = (await run()).length ? await run() : [];
     return violations.map(
       ({ impact, id, nodes }) =>
         `${impact} ${id}: ${nodes.map(({ html }) => html.slice(0, 150)).join(" | ")}`,

@@ -11,7 +11,7 @@ import { TENET } from "../browser.ts";
 import { Api, base64, eventually } from "./api.ts";
 
 /** A busy machine must neither cause elections nor let tokens expire. */
-const FLAGS = ["--election-timeout=4000", "--bcrypt-cost=4", "--auth-token-ttl=3600", "--log-level=error"];
+const FLAGS = ["--election-timeout=4000", "--bcrypt-cost=4", "--auth-token-ttl=3600", "--log-level=fatal"];
 
 interface Member {
   url: string;
@@ -28,10 +28,9 @@ export class Cluster {
     return this.#members.get("m1")!.url;
   }
 
-  /** Starts a member. The flags name it and its peers. */
-  async add(name: string, own: string[]) {
-    const url = await freeUrl();
-    const flags = [...FLAGS, `--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, ...own];
+  /** Starts a member. Its flags make it serve clients at `url`. */
+  add(name: string, url: string, own: string[]) {
+    const flags = [...FLAGS, ...own];
     this.#members.set(name, { url, flags, process: this.#spawn(flags) });
   }
 
@@ -71,7 +70,10 @@ export async function startCluster(size: number, flags: string[] = []): Promise<
   const initial = `--initial-cluster=${peers.map((url, index) => `m${index + 1}=${url}`)}`;
   for (const [index, url] of peers.entries()) {
     const name = `m${index + 1}`;
-    await cluster.add(name, [
+    const client = await freeUrl();
+    cluster.add(name, client, [
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
       `--name=${name}`,
       `--listen-peer-urls=${url}`,
       `--initial-advertise-peer-urls=${url}`,

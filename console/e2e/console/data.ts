@@ -1,8 +1,9 @@
 // The data and the users of the shared cluster.
 
+import assert from "node:assert/strict";
 import { gzipSync } from "node:zlib";
 import { prefixRange } from "../../src/console/api/bytes.ts";
-import { eventually, passwordOf, type Api } from "./api.ts";
+import { base64, eventually, passwordOf, type Api } from "./api.ts";
 import { kubernetesObjects } from "./kubernetes.ts";
 
 /** The number of keys under /bulk/. A smaller KEYS makes a run quick. */
@@ -54,4 +55,13 @@ export async function addUsers(api: Api) {
     perm: { permType: "READWRITE", ...prefixRange("/app/") },
   });
   await api.call("auth/role/grant", { name: "pods", perm: prefixRange("/registry/pods/") });
+}
+
+/** Asks for a lock, or with a value campaigns, and returns once the call is in the queue. */
+export async function enqueue(api: Api, name: string, lease: string, value = "") {
+  // The call of a waiter fails when its lease is revoked.
+  void Promise.allSettled([
+    api.call(value ? "election/campaign" : "lock/lock", { name: base64(name), lease, value: base64(value) }),
+  ]);
+  await eventually(async () => assert.equal(await api.get(`${name}/${BigInt(lease).toString(16)}`), value));
 }

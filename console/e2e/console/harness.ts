@@ -42,7 +42,8 @@ export function useWorld({ auth = false, own = 0, flags = [] as string[] } = {})
   afterEach(async ({ task }) => {
     const found = faults.splice(0).flat();
     for (const context of browser.contexts()) {
-      if (task.result?.state === "fail") console.log(await context.pages()[0]?.innerText("body"));
+      if (task.result?.state === "fail")
+        console.log(JSON.stringify(await context.pages()[0]?.innerText("body")));
       await context.close();
     }
     expect(found.filter((fault) => !FAILED_CALL.test(fault))).toEqual([]);

@@ -10,3 +10,31 @@ export const CHORD_MS = 2000;
 export const LIST_SLOTS_MAX = 50_000;
 /** The keys that the palette suggests. */
 export const PALETTE_KEYS_MAX = 8;
+/** The events that a watch keeps, and the bytes of their keys and values. The oldest are dropped. */
+export const EVENTS_MAX = 10_000;
+export const EVENT_BYTES_MAX = 32 * 1024 * 1024;
+/** The time between two updates of a list of events, or of a countdown. */
+export const FRAME_MS = 200;
+/** The bytes of a value that a row shows. */
+export const PREVIEW_BYTES_MAX = 200;
+/** The keys of each permission in which leases are looked for, if the user may not list them. */
+export const LEASED_KEYS_MAX = 1000;
+/** The keys that look like those of locks after which the search for them ends. */
+export const LOCK_MATCHES_MAX = 5000;
+/** The locks that are shown, and the waiters of each. */
+export const LOCKS_MAX = 50;
+export const WAITERS_MAX = 20;
+/** The pause after a search for locks, as a multiple of the time that it took. */
+export const LOCK_SEARCH_PAUSE = 20;
+/** The readings that a chart over time keeps. */
+export const SAMPLES_MAX = 150;
+/** The entries that a member may be behind when it is to lead or to vote. */
+export const BEHIND_MAX = 10_000;
+/** The parts of a snapshot that are held before they go to the browser's storage for files. */
+export const SNAPSHOT_PARTS_MAX = 256;
+/** The rows of each table of the busiest and the largest. */
+export const TOP_ROWS_MAX = 10;
+/** The time between two lists of leases for a user other than root, which may read values. */
+export const LEASED_KEYS_POLL_MS = 10_000;
+/** The time after which a member that is asked for its state counts as silent. */
+export const PROBE_MS = 15_000;

@@ -11,7 +11,12 @@
 
 <div role="group" aria-label={label}>
   {#each options as option (option.value)}
-    <button class="button" aria-pressed={option.value === value} onclick={() => choose(option.value)}>
+    <button
+      type="button"
+      class="button"
+      aria-pressed={option.value === value}
+      onclick={() => choose(option.value)}
+    >
       {option.text}
     </button>
   {/each}

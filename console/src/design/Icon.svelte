@@ -35,7 +35,8 @@
     chart: "M4.500 16v-5M10 16V4M15.500 16V8",
     user: "M10 3a3.200 3.200 0 1 0 .01 0zM4 17c0-6 12-6 12 0",
     flask: "M7 3h6M8.300 3v5L4 17h12l-4.300-9V3M6 13h8",
-    warning: "M10 3l8 14H2zM10 8.500v3M10 14.200v.1",
+    crown: "M4 15L3 6l4 3.500L10 4l3 5.500L17 6l-1 9z",
+    leave: "M8 4H4v12h4M8.500 10H17M13.500 6.500L17 10l-3.500 3.500",
   };
   export type IconName = keyof typeof paths;
 </script>

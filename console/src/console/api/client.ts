@@ -3,6 +3,7 @@
 // The token is only in this module's memory. No cookie has it, so another site cannot make the
 // browser send it.
 
+import { PROBE_MS } from "../limits.ts";
 import { ApiError, isAbort, needsLogin, UNKNOWN, unreachable } from "./errors.ts";
 
 interface Failure {
@@ -25,13 +26,19 @@ export async function authenticate(name: string, password: string) {
 
 /** Calls the method at `/v3/<path>`. */
 export async function call<Response>(path: string, request: object = {}, signal?: AbortSignal) {
-  const response = await postAsUser(path, request, signal);
+  const response = await asUser(() => post(path, request, token, signal));
+  return (await response.json().catch(disconnected)) as Response;
+}
+
+/** As `call`, for a question about the state: a member that hangs must not go on to look well. */
+export async function probe<Response>(path: string) {
+  const response = await asUser(() => post(path, {}, token, AbortSignal.timeout(PROBE_MS)));
   return (await response.json().catch(disconnected)) as Response;
 }
 
 /** Calls a method with a stream of responses. The member sends only as fast as they are taken. */
 export async function* stream<Response>(path: string, request: object, signal?: AbortSignal) {
-  const response = await postAsUser(path, request, signal);
+  const response = await asUser(() => post(path, request, token, signal));
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let rest = ""; ;) {
@@ -75,14 +82,16 @@ export async function* socket<Response>(path: string, request: object, signal?: 
   }
 }
 
-async function postAsUser(path: string, request: object, signal?: AbortSignal) {
+async function asUser(send: () => Promise<Response>) {
   for (;;) {
     const sent = token;
     try {
-      return await post(path, request, sent, signal);
+      return await send();
     } catch (error) {
       if (!awaitLogin || !needsLogin(error)) throw error;
-      if (sent === token) await awaitLogin();
+      if (sent !== token) continue;
+      token = "";
+      await awaitLogin();
     }
   }
 }

@@ -1,8 +1,9 @@
 // Errors of calls, and for each its cause and remedy in words.
 
-/** The codes of gRPC that the page gives to errors of its own. */
+/** Status codes of gRPC. */
 export const UNKNOWN = 2;
-export const UNAVAILABLE = 14;
+const PERMISSION_DENIED = 7;
+const UNAVAILABLE = 14;
 
 export class ApiError extends Error {
   readonly code: number;
@@ -14,6 +15,7 @@ export class ApiError extends Error {
 }
 
 export const unreachable = () => new ApiError(UNAVAILABLE, "this member does not answer");
+export const isDenied = (error: unknown) => error instanceof ApiError && error.code === PERMISSION_DENIED;
 export const isAbort = (error: unknown) => error instanceof DOMException && error.name === "AbortError";
 
 /** Whether a call was rejected because it had no valid token. */
@@ -62,7 +64,10 @@ export function explain(error: unknown): { cause: string; remedy: string } {
   const message = error instanceof Error ? error.message : String(error);
   const text = message.replace(/^.*etcdserver: (mvcc: )?/, "").replace(/\.?\s*$/, ".");
   const cause = text.charAt(0).toUpperCase() + text.slice(1);
-  if (!(error instanceof ApiError)) return { cause, remedy: "" };
+  if (!(error instanceof ApiError)) {
+    const [first = "", ...rest] = cause.split(/(?<=\.) /);
+    return { cause: first, remedy: rest.join(" ") };
+  }
   const known = REMEDIES.find(([pattern]) => pattern.test(message));
   return {
     cause,

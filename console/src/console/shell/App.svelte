@@ -1,6 +1,6 @@
 <!-- The root of the console: the log-in while one is needed, otherwise the shell. -->
 <script lang="ts">
-  import { call } from "../api/client.ts";
+  import { probe } from "../api/client.ts";
   import type { Status } from "../api/messages.ts";
   import { POLL_MS } from "../limits.ts";
   import Problem from "../ui/Problem.svelte";
@@ -13,8 +13,8 @@
 
   // Neither call needs a leader, so the console also opens when the quorum is lost.
   const status = resource(
-    async (signal) => {
-      const [status] = await Promise.all([call<Status>("maintenance/status", {}, signal), session.refresh()]);
+    async () => {
+      const [status] = await Promise.all([probe<Status>("maintenance/status"), session.refresh()]);
       return status;
     },
     { everyMs: POLL_MS },

@@ -7,7 +7,7 @@
   const keys = $derived([
     { key: "Ctrl K", title: "All commands" },
     { key: "↓ ↑ j k", title: "Move in a list" },
-    { key: "Esc", title: "Close a dialog" },
+    { key: "Esc", title: "Leave a field or a dialog" },
     ...commands().filter(({ key }) => key),
   ]);
 </script>

@@ -1,11 +1,16 @@
 <!-- The log-in. It covers the page, so that an unsaved edit survives the end of a token. -->
 <script lang="ts">
+  import { POLL_MS } from "../limits.ts";
   import Problem from "../ui/Problem.svelte";
+  import { resource } from "./resource.svelte.ts";
   import { session } from "./session.svelte.ts";
 
   let name = $state(session.user);
   let password = $state("");
   let error = $state.raw<unknown>();
+
+  // The log-in ends by itself if authentication is turned off.
+  resource(() => session.refresh(), { everyMs: POLL_MS });
 
   function submit(event: SubmitEvent) {
     event.preventDefault();

@@ -45,6 +45,9 @@
     if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
       palette = !document.querySelector("dialog[open]");
+    } else if (event.key === "Escape" && event.target instanceof HTMLInputElement) {
+      // In a dialog this does nothing, since the page behind it takes no focus.
+      main.focus();
     } else if (settings.shortcuts) dispatch(event);
   }
 </script>
@@ -54,7 +57,7 @@
 <div class="shell">
   <header class="row" class:writable={session.writable}>
     <a class="brand row" href={href("")}><img src="/lab/icon.svg" alt="" width="24" height="24" />Tenet</a>
-    <button class="button find" aria-label="Go to a key or run a command" onclick={() => (palette = true)}>
+    <button class="button find" title="Go to a key or run a command" onclick={() => (palette = true)}>
       <Icon name="search" /><span class="wide">Go to a key or run a command</span><kbd class="wide">
         Ctrl K
       </kbd>
@@ -73,7 +76,9 @@
       <Icon name={session.writable ? "write" : "lock"} />{session.writable ? "Changes allowed" : "Read-only"}
     </button>
     {#if session.user}
-      <button class="button plain" onclick={session.logOut}>Log out {session.user}</button>
+      <button class="button plain" title="Log out {session.user}" onclick={session.logOut}>
+        <Icon name="leave" /><span class="wide">Log out {session.user}</span>
+      </button>
     {/if}
     <button
       class="button plain icon"
@@ -133,8 +138,16 @@
     .shell {
       grid-template: auto auto minmax(0, 1fr) / minmax(0, 1fr);
     }
+    header {
+      gap: var(--gap-1);
+      padding-inline: var(--gap-3);
+    }
+    .button {
+      padding-inline: var(--gap-2);
+    }
     .brand {
       width: auto;
+      margin-right: var(--gap-1);
     }
   }
 </style>

@@ -64,3 +64,12 @@ export async function attempt(action: () => Promise<unknown>, done = ""): Promis
     return false;
   }
 }
+
+/** Asks, and attempts the action if the answer is yes. */
+export async function confirmed(
+  question: Question,
+  action: () => Promise<unknown>,
+  done: string,
+): Promise<boolean> {
+  return (await confirm(question)) && attempt(action, done);
+}

@@ -1,7 +1,6 @@
 // The address of the view, `#/page?name=value`. Whatever selects a view is kept here, so each has a link.
 
 import { untrack } from "svelte";
-import { SvelteMap } from "svelte/reactivity";
 import { href, parseHash, type Params } from "./address.ts";
 
 export { href };
@@ -9,7 +8,7 @@ export { href };
 class Route {
   page = $state("");
   /** A reader of one parameter does not run again when another one changes. */
-  #params = new SvelteMap<string, string>();
+  #params = $state<Record<string, string>>({});
 
   constructor() {
     this.#read();
@@ -17,13 +16,12 @@ class Route {
   }
 
   get(name: string): string {
-    const value = $derived(this.#params.get(name) ?? "");
-    return value;
+    return this.#params[name] ?? "";
   }
 
   /** Changes some parameters. With `replace` the browser's history gets no new step. */
   set(params: Params, { replace = false } = {}) {
-    untrack(() => this.open(href(this.page, { ...Object.fromEntries(this.#params), ...params }), replace));
+    untrack(() => this.open(href(this.page, { ...this.#params, ...params }), replace));
   }
 
   open(hash: string, replace = false) {
@@ -35,8 +33,8 @@ class Route {
   #read() {
     const { page, params } = parseHash(location.hash);
     this.page = page;
-    for (const name of [...this.#params.keys()]) if (!params.has(name)) this.#params.delete(name);
-    for (const [name, value] of params) this.#params.set(name, value);
+    for (const name of [...Object.keys(this.#params), ...params.keys()])
+      this.#params[name] = params.get(name) ?? "";
   }
 }
 

@@ -10,7 +10,7 @@ import {
   type Permission,
 } from "../access/rights.ts";
 import { fromText, shellWord, type Bytes } from "../api/bytes.ts";
-import { authenticate, call, onLoginNeeded } from "../api/client.ts";
+import { authenticate, onLoginNeeded, probe } from "../api/client.ts";
 
 interface Caller {
   auth_enabled?: boolean;
@@ -57,15 +57,20 @@ class Session {
   async logIn(name: string, password: string) {
     await authenticate(name, password);
     await this.refresh();
+    this.#resume();
+  }
+
+  #resume() {
     this.needsLogin = false;
     for (const resume of this.#waiters.splice(0)) resume();
   }
 
   /** Reads the rights anew. What depends on them runs again only if they have changed. */
   async refresh() {
-    const caller = { ...(await call<Caller>("overview/caller")), header: undefined };
+    const caller = { ...(await probe<Caller>("overview/caller")), header: undefined };
     const isAnonymous = caller.auth_enabled && !caller.user;
     if (!isAnonymous && JSON.stringify(caller) !== JSON.stringify(this.#caller)) this.#caller = caller;
+    if (!caller.auth_enabled) this.#resume();
   }
 
   /** Loads the page anew, which drops the token and everything that was read with it. */

@@ -21,6 +21,7 @@
   class={["button", { danger, main, plain }]}
   {disabled}
   aria-label={label}
+  title={label}
   onclick={async () => (await mayChange()) && onclick()}
 >
   {@render children()}

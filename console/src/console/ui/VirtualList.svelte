@@ -36,6 +36,7 @@
   const rows = new Rows();
   let element: HTMLElement;
   let height = $state(0);
+  let viewHeight = $state(0);
   const shown = $derived(rows.slots.map((slot) => slot + rows.shift).filter((index) => index < count));
   const first = $derived(shown[0]);
   const last = $derived(shown.at(-1));
@@ -50,6 +51,11 @@
   });
   $effect(() => {
     if (first !== undefined && last !== undefined) untrack(() => onrange?.(first, last));
+  });
+
+  // The cursor stays in view when the list makes space for the details of its row.
+  $effect(() => {
+    if (viewHeight) untrack(() => selected >= 0 && rows.reveal(selected));
   });
 
   function pressed(event: KeyboardEvent) {
@@ -89,6 +95,7 @@
   aria-label={label}
   aria-activedescendant={shown.includes(selected) ? `${id}-${selected}` : undefined}
   bind:this={element}
+  bind:clientHeight={viewHeight}
   onkeydown={pressed}
   onwheel={() => (rows.isGliding = true)}
   ontouchmove={() => (rows.isGliding = true)}

@@ -88,6 +88,7 @@ const theme = EditorView.theme({
   ".cm-deletedChunk": tint("--broken", 8),
   "&.cm-merge-b .cm-deletedChunk .cm-deletedText": {
     ...tint("--broken", 16),
+    color: "var(--ink)",
     textDecoration: "line-through",
   },
   ".cm-deletedChunk .cm-chunkButtons": { position: "static", textAlign: "right" },

@@ -19,13 +19,16 @@ export function size(bytes: Numeric = 0): string {
 }
 
 export function duration(ms: number): string {
-  if (ms < 1000) return `${Number(ms.toPrecision(2))} ms`;
+  if (ms < 1000) return `${ms < 10 ? Number(ms.toPrecision(2)) : Math.round(ms)} ms`;
   if (ms < 60_000) return `${count(ms / 1000)} s`;
   const minutes = Math.floor(ms / 60_000);
   if (minutes < 60) return `${minutes} min ${Math.floor(ms / 1000) % 60} s`;
   const hours = Math.floor(minutes / 60);
   return hours < 48 ? `${hours} h ${minutes % 60} min` : plural(Math.floor(hours / 24), "day");
 }
+
+/** A duration in microseconds, or a dash if there is none. */
+export const micros = (us?: string) => (us ? duration(Number(us) / 1000) : "–");
 
 /** The local time of day. */
 export const clock = (unixMs: number) => time.format(unixMs);

@@ -1,0 +1,27 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { probe, stream } from "./client.ts";
+
+vi.mock("../limits.ts", () => ({ PROBE_MS: 1 }));
+afterEach(() => vi.unstubAllGlobals());
+
+test("a member that accepts a probe and stays silent does not answer", async () => {
+  vi.stubGlobal("fetch", async (_: string, { signal }: { signal: AbortSignal }) => {
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    throw signal.reason;
+  });
+  await expect(probe("maintenance/status")).rejects.toThrow("does not answer");
+});
+
+test("a stream joins lines across chunks, and ends with its error", async () => {
+  const body = new ReadableStream({
+    start(queue) {
+      for (const chunk of ['{"result":1}\n{"res', 'ult":2}\n', '{"error":{"message":"no leader"}}'])
+        queue.enqueue(new TextEncoder().encode(chunk));
+      queue.close();
+    },
+  });
+  vi.stubGlobal("fetch", async () => ({ ok: true, body }));
+  const results = stream("watch", {});
+  expect([(await results.next()).value, (await results.next()).value]).toEqual([1, 2]);
+  await expect(results.next()).rejects.toThrow("no leader");
+});
