@@ -1,7 +1,6 @@
 // What roles allow, by the member's rules. The page uses it to explain and to guide; the member decides.
 
 import { fromWire, prefixEnd, show, type Bytes } from "../api/bytes.ts";
-import { call } from "../api/client.ts";
 
 /** The name of the user and of the role that may do everything. */
 export const ROOT = "root";
@@ -17,7 +16,7 @@ export interface Grant {
 }
 
 export interface Permission {
-  permType?: "WRITE" | "READWRITE";
+  permType?: "READ" | "WRITE" | "READWRITE";
   key?: string;
   range_end?: string;
 }
@@ -26,22 +25,12 @@ export const EVERYTHING: Grant = { key: "\0", end: "\0", read: true, write: true
 /** Sorts after all bytes. */
 const BEYOND = "\u0100";
 
-export async function rolesOf(name: string, signal?: AbortSignal): Promise<string[]> {
-  return (await call<{ roles?: string[] }>("auth/user/get", { name }, signal)).roles ?? [];
-}
-
-export async function grantsOf(role: string, signal?: AbortSignal): Promise<Grant[]> {
-  if (role === ROOT) return [EVERYTHING];
-  const { perm = [] } = await call<{ perm?: Permission[] }>("auth/role/get", { role }, signal);
-  return perm.map(toGrant);
-}
-
-export function toGrant({ permType, key, range_end }: Permission): Grant {
+export function toGrant({ permType = "READ", key, range_end }: Permission): Grant {
   return {
     key: fromWire(key),
     end: fromWire(range_end),
     read: permType !== "WRITE",
-    write: permType !== undefined,
+    write: permType !== "READ",
   };
 }
 

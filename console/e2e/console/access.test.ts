@@ -1,0 +1,153 @@
+// Log-in, rights, the read-only switch, users and roles.
+
+import { describe, expect, test } from "vitest";
+import { Api, passwordOf } from "./api.ts";
+import { enqueue } from "./data.ts";
+import { allowChanges, audit, logIn, press, see, submit, useWorld } from "./harness.ts";
+
+describe("with authentication", () => {
+  const world = useWorld({ auth: true });
+
+  test("a link survives the log-in, and the token is stored nowhere", async () => {
+    const page = await world.open("#/members");
+    await logIn(page, "alice", "wrong");
+    await see(page, /invalid user ID or password.\s+Check both/);
+    expect(await audit(page)).toEqual([]);
+    const [response] = await Promise.all([page.waitForResponse("**/authenticate"), logIn(page, "alice")]);
+    const { token } = await response.json();
+    await see(page, "One member may fail");
+    const stored = [
+      await page.context().storageState({ indexedDB: true }),
+      await page.evaluate(() => ({ ...sessionStorage })),
+      page.url(),
+    ];
+    expect(JSON.stringify(stored)).not.toContain(token);
+    await press(page, "Log out alice");
+    await see(page, "Log in to Tenet");
+    expect(await page.locator("main").count()).toBe(0);
+  });
+
+  test("a user of one prefix starts there, and is offered only what its roles allow", async () => {
+    const [own, other] = [await world.api.grant(900), await world.api.grant(900)];
+    await enqueue(world.api, "/app/lock", own);
+    await enqueue(world.api, "/access/lock", other);
+    const page = await world.open("#/watch", { user: "alice" });
+    const visit = (name: string) =>
+      page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }).click();
+    await see(page, "Watching");
+    expect(await page.getByLabel("Under").inputValue()).toBe("/app/");
+    await page.getByLabel("Under").fill("/registry/");
+    await page.keyboard.press("Enter");
+    await see(page, /Permission denied.\s+Your roles/);
+
+    for (const name of ["Locks", "Leases"]) {
+      await visit(name);
+      await see(page.locator("h1"), name);
+      await see(page, "/app/lock");
+      expect(await page.innerText("main")).not.toContain("/access/lock");
+    }
+    await visit("Members");
+    await see(page, "One member may fail");
+    expect(await page.innerText("body")).not.toMatch(/Add a member|Make leader|Maintenance/);
+    await visit("Access");
+    await see(page, /read and write\s+keys under \/app\//);
+    expect(await page.innerText("main")).not.toContain("bob");
+    await page.evaluate(() => (location.hash = "#/maintenance"));
+    await see(page, "This page needs the role root");
+    for (const ID of [own, other]) await world.api.call("lease/revoke", { ID });
+  });
+
+  test("a token that ends is replaced without losing the view", async () => {
+    const page = await world.open("#/access?key=/registry/pods/x", { user: "bob" });
+    await see(page, "May read, by pods");
+    await world.api.call("auth/user/changepw", { name: "bob", password: passwordOf("bob") });
+    await see(page, "Your token is no longer valid");
+    await submit(page, "Log in", { Password: passwordOf("bob") });
+    await page.getByLabel("as a prefix").check();
+    await see(page, "May not write all of it");
+  });
+
+  test("users and roles that the page makes have the rights that it says", async () => {
+    const page = await world.open("#/access", { user: "root" });
+    await allowChanges(page);
+    await press(page, "Add a role");
+    await submit(page, "Add", { Name: "billing" });
+    await press(page, "Grant to billing");
+    await press(page, "Write");
+    expect(await audit(page)).toEqual([]);
+    await submit(page, "Grant", { Prefix: "/billing/" });
+    await press(page, "Add a user");
+    await page.getByRole("checkbox", { name: "billing" }).check();
+    await submit(page, "Save", { Name: "carol", Password: "first", Repeat: "frist" });
+    await see(page, "The passwords differ");
+    expect(await audit(page)).toEqual([]);
+    await submit(page, "Save", { Repeat: "first" });
+    await press(page, "Edit the user carol");
+    await submit(page, "Save", { Password: passwordOf("carol"), Repeat: passwordOf("carol") });
+
+    await page.getByRole("link", { name: "carol" }).click();
+    await see(page, "What may carol do?");
+    await page.getByLabel("Key to check").fill("/billing/1");
+    await see(page, "May write, by billing");
+    await see(page, "May not read");
+    const carol = new Api(world.api.url);
+    await carol.logIn("carol");
+    await carol.put("/billing/1", "");
+    await expect(carol.get("/billing/1")).rejects.toThrow("permission denied");
+
+    await press(page, "Revoke keys under /billing/ from billing");
+    await see(page, "at once for carol");
+    await submit(page, "Revoke");
+    await see(page, "May not write");
+    await expect(carol.put("/billing/1", "")).rejects.toThrow("permission denied");
+    for (const name of ["Delete the role billing", "Delete the user carol"]) {
+      await press(page, name);
+      await submit(page, "Delete");
+      await page.getByRole("button", { name }).waitFor({ state: "detached" });
+    }
+    await expect(carol.logIn("carol")).rejects.toThrow("authentication failed");
+  });
+});
+
+describe("without authentication", () => {
+  const world = useWorld();
+
+  test("the console is read-only until it is switched, and again after a reload", async () => {
+    const page = await world.open("#/access");
+    await see(page, "Authentication is off");
+    await press(page, "Add a role");
+    await see(page, "The console is read-only");
+    await press(page, "Cancel");
+    await press(page, "Add a role");
+    await submit(page, "Allow changes");
+    await submit(page, "Add", { Name: "app" });
+    await see(page, /Role name already exists.\s+Choose another/);
+    await see(page, "Changes allowed");
+    await page.reload();
+    await see(page, /^\s*Read-only/);
+  });
+
+  test("an open page follows when authentication is turned on and off", async () => {
+    const page = await world.open("#/access");
+    await see(page, "Authentication is off");
+    const root = new Api(world.api.url);
+    await root.call("auth/enable");
+    await root.logIn("root");
+    const pages = [page];
+    try {
+      await logIn(page, "bob");
+      await see(page, "What may bob do?");
+      // This one stays at its log-in.
+      pages.push(await world.open("#/access"));
+    } finally {
+      await root.call("auth/disable");
+    }
+    for (const open of pages) await see(open, "Authentication is off");
+  });
+
+  test("the page comes with a policy that allows only its own files", async () => {
+    const policy = (await fetch(`${world.api.url}/console/`)).headers.get("content-security-policy");
+    expect(policy).toMatch(/default-src 'none'.*frame-ancestors 'none'/);
+    expect(policy).not.toMatch(/unsafe|\*|https?:/);
+  });
+});

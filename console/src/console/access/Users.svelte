@@ -1,0 +1,126 @@
+<!-- The users: adding and deleting them, their passwords and their roles. -->
+<script lang="ts">
+  import Icon from "../../design/Icon.svelte";
+  import { call } from "../api/client.ts";
+  import { confirmed, toast } from "../shell/dialogs.svelte.ts";
+  import { href } from "../shell/router.svelte.ts";
+  import { session } from "../shell/session.svelte.ts";
+  import Change from "../ui/Change.svelte";
+  import Form from "../ui/Form.svelte";
+  import Table from "../ui/Table.svelte";
+  import type { Directory } from "./directory.ts";
+  import { ROOT } from "./rights.ts";
+
+  let { users, roles, changed }: Directory & { changed: () => void } = $props();
+  let open = $state(false);
+  let draft = $state({
+    isNew: true,
+    name: "",
+    password: "",
+    repeated: "",
+    had: [] as string[],
+    wanted: [] as string[],
+  });
+
+  /** Whether root would lock itself out without this user, or without its role root. */
+  const isNeeded = (name: string) => session.authEnabled && (name === ROOT || name === session.user);
+
+  function edit(name = "", had: string[] = []) {
+    draft = { isNew: !name, name, password: "", repeated: "", had, wanted: [...had] };
+    open = true;
+  }
+
+  // Only what was changed in the form is sent, so what someone else has changed meanwhile stays. Each
+  // step that succeeded is noted, so that the form can be sent again after an error.
+  async function save() {
+    const { isNew, name, password, had, wanted } = draft;
+    if (password !== draft.repeated) throw new Error("The passwords differ. Type both again.");
+    if (isNew) await call("auth/user/add", { name, password, options: { no_password: !password } });
+    draft.isNew = false;
+    for (const role of wanted.filter((role) => !had.includes(role))) {
+      await call("auth/user/grant", { user: name, role });
+      draft.had = [...draft.had, role];
+    }
+    for (const role of had.filter((role) => !wanted.includes(role))) {
+      await call("auth/user/revoke", { name, role });
+      draft.had = draft.had.filter((other) => other !== role);
+    }
+    if (!isNew && password) await call("auth/user/changepw", { name, password });
+    draft.password = draft.repeated = "";
+    toast(`The user ${name} was saved.`);
+  }
+
+  async function remove(name: string) {
+    const question = {
+      title: `Delete the user ${name}?`,
+      text: "Clients that log in with it are rejected at once.",
+      action: "Delete",
+      danger: true,
+    };
+    await confirmed(question, () => call("auth/user/delete", { name }), `The user ${name} was deleted.`);
+    changed();
+  }
+</script>
+
+<section class="card stack">
+  <div class="row apart">
+    <h2>Users</h2>
+    <Change onclick={() => edit()}><Icon name="plus" />Add a user</Change>
+  </div>
+  <Table label="Users" columns={["User", "Roles", ""]}>
+    {#each users as { name, roles } (name)}
+      <tr>
+        <th scope="row"><a href={href("access", { user: name })}>{name}</a></th>
+        <td>{roles.join(", ") || "–"}</td>
+        <td class="actions">
+          <Change plain label="Edit the user {name}" onclick={() => edit(name, roles)}>
+            <Icon name="write" />
+          </Change>
+          <Change plain disabled={isNeeded(name)} label="Delete the user {name}" onclick={() => remove(name)}>
+            <Icon name="trash" />
+          </Change>
+        </td>
+      </tr>
+    {:else}
+      <tr><td class="soft" colspan="3">No users yet. Begin with one named root.</td></tr>
+    {/each}
+  </Table>
+</section>
+
+<Form
+  title={draft.isNew ? "Add a user" : `Edit ${draft.name}`}
+  action="Save"
+  bind:open
+  submit={() => save().finally(changed)}
+>
+  {#if draft.isNew}<label class="labelled">
+      Name <input class="field" required autocomplete="off" bind:value={draft.name} />
+    </label>{/if}
+  <label class="labelled">
+    Password
+    <input
+      class="field"
+      type="password"
+      autocomplete="new-password"
+      placeholder={draft.isNew ? "Empty for a user of client certificates" : "Empty to keep it"}
+      bind:value={draft.password}
+    />
+  </label>
+  <label class="labelled">
+    Repeat it <input class="field" type="password" autocomplete="new-password" bind:value={draft.repeated} />
+  </label>
+  <div class="row" role="group" aria-label="Roles">
+    <strong>Roles</strong>
+    {#each roles as { name } (name)}
+      <label>
+        <input
+          type="checkbox"
+          value={name}
+          disabled={name === ROOT && isNeeded(draft.name)}
+          bind:group={draft.wanted}
+        />
+        {name}
+      </label>
+    {/each}
+  </div>
+</Form>
