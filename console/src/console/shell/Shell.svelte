@@ -103,6 +103,7 @@
     height: 100dvh;
   }
   header {
+    container-type: inline-size;
     grid-column: 1 / -1;
     padding: var(--gap-2) var(--gap-4);
     border-bottom: 1px solid var(--line);
@@ -129,7 +130,8 @@
     overflow: auto;
     outline: none;
   }
-  @media (width < 70rem) {
+  /* Unlike in a media query, a rem grows here with large print. */
+  @container (width < 78rem) {
     .wide {
       display: none;
     }
