@@ -54,9 +54,9 @@ impl Cursor {
     pub(crate) fn count(&self, view: &View, prefix: &[u8]) -> u64 {
         let end = prefix_end(prefix);
         let to = self.to.as_deref().into_iter().chain(end.as_deref()).min();
-        self.from
-            .as_deref()
-            .map_or(0, |from| view.count_live(from.max(prefix), to, self.revision))
+        self.from.as_deref().map_or(0, |from| {
+            view.count_live(from.max(prefix), to, self.revision)
+        })
     }
 
     /// The key at which the walk would go on; empty at the end.

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use tenet_api::metrics::Page;
 use tenet_api::policy::{Effect, Rights};
 use tenet_api::{
-    AuthService, Backend, BrowseService, Call, ClusterMemberList, ClusterService, Fallback,
-    KvService, LeaseService, MaintenanceService, Messages, Method, OverviewService, RangeAnswer,
-    Rpc, ServerStream, Status, Unary,
+    AuthRoleList, AuthService, Backend, BrowseService, Call, ClusterMemberList, ClusterService,
+    Fallback, KvService, LeaseService, MaintenanceService, Messages, Method, OverviewService,
+    RangeAnswer, Rpc, ServerStream, Status, Unary,
 };
 use tenet_base::ids::MemberId;
 use tenet_base::limits;
@@ -270,6 +270,11 @@ impl Backend for Proxy {
         if call.method == Method::InsightSlow {
             let why = "a proxy does not show slow calls; read its log, or call a member";
             return Err(Status::new(Code::Unimplemented, why));
+        }
+        // The proxy answers this itself, so it asks the cluster something that only root may ask.
+        if call.method == Method::InsightTop {
+            self.run_other::<AuthRoleList>(call, pb::AuthRoleListRequest {})
+                .await?;
         }
         Ok(())
     }

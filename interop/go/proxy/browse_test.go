@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -37,5 +38,30 @@ func TestBrowsingDoesNotLeaveANamespace(t *testing.T) {
 		if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), "call a member") {
 			t.Errorf("%s: %v", method, err)
 		}
+	}
+}
+
+func TestOnlyRootSeesWhatAProxyServes(t *testing.T) {
+	front, _ := one(t)
+	anybody, ctx := front.ClientFor(t), within(t)
+	top := func(client *clientv3.Client) error {
+		return client.ActiveConnection().Invoke(ctx, "/tenetpb.Insight/Top", &emptypb.Empty{}, &emptypb.Empty{})
+	}
+	as := func(name string) *clientv3.Client {
+		return front.ClientFor(t, func(config *clientv3.Config) { config.Username, config.Password = name, "secret" })
+	}
+	open := top(anybody)
+	_, ann := anybody.UserAdd(ctx, "ann", "secret")
+	_, root := anybody.UserAdd(ctx, "root", "secret")
+	_, granted := anybody.UserGrantRole(ctx, "root", "root")
+	_, enabled := anybody.AuthEnable(ctx)
+	if err := errors.Join(open, ann, root, granted, enabled, top(as("root"))); err != nil {
+		t.Fatal(err)
+	}
+	if err := top(as("ann")); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("a user: %v", err)
+	}
+	if err := top(anybody); status.Code(err) != codes.InvalidArgument {
+		t.Errorf("without a token: %v", err)
 	}
 }
