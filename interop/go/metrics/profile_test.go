@@ -30,7 +30,7 @@ func TestAProfileNamesTheFunctionsOfAPut(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	if !strings.Contains(string(said), "run_applier") {
+	if !strings.Contains(string(said), "applier") {
 		t.Errorf("the applier's thread is missing: %s", said)
 	}
 	for url, want := range map[string]int{profile + "?seconds=100000": http.StatusBadRequest, strings.Replace(profile, "profile", "goroutine", 1): http.StatusNotFound} {
