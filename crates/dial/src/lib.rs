@@ -55,11 +55,13 @@ impl From<DialError> for io::Error {
     }
 }
 
-/// Connects to a port of a host, which is a name or an IP address without brackets.
+/// Connects to a port of a host, which is a name or an IP address without brackets. As in Go, an
+/// empty one is this machine.
 ///
 /// # Errors
 /// If the host has no address, or none is reachable. The error is that of the first address.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream, DialError> {
+    let host = if host.is_empty() { "localhost" } else { host };
     connect_to((host, port), host).await
 }
 
@@ -68,7 +70,10 @@ pub async fn connect(host: &str, port: u16) -> Result<TcpStream, DialError> {
 /// # Errors
 /// As [`connect`], and if the text has another form.
 pub async fn connect_text(address: &str) -> Result<TcpStream, DialError> {
-    connect_to(address, address).await
+    match address.strip_prefix(':').map(str::parse) {
+        Some(Ok(port)) => connect("", port).await,
+        _ => connect_to(address, address).await,
+    }
 }
 
 async fn connect_to(place: impl ToSocketAddrs, shown: &str) -> Result<TcpStream, DialError> {
@@ -152,6 +157,13 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let waiting = TcpStream::connect(address).await.unwrap();
         ((listener, waiting), address)
+    }
+
+    #[tokio::test]
+    async fn a_port_without_a_host_is_on_this_machine() {
+        let (_listener, address) = listener("127.0.0.1:0");
+        let stream = connect_text(&format!(":{}", address.port())).await;
+        assert_eq!(stream.unwrap().peer_addr().unwrap(), address);
     }
 
     #[tokio::test]
