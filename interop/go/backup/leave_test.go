@@ -95,14 +95,8 @@ func TestEtcdutlOnDirectoriesOfEtcd(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	copied := func(name string) string {
-		folder := filepath.Join(t.TempDir(), name)
-		if err := os.CopyFS(folder, os.DirFS(s.DataFolder())); err != nil {
-			t.Fatal(err)
-		}
-		return folder
-	}
-	ours, theirs := copied("data"), copied("data")
+	copied := func() string { return filepath.Join(copyOf(t, s.Folder()), "data") }
+	ours, theirs := copied(), copied()
 	for _, line := range []string{
 		"hashkv DATA/member/snap/db",
 		"hashkv DATA/member/snap/db -w json",

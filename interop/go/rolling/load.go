@@ -151,6 +151,19 @@ func (l *load) check() error {
 	return nil
 }
 
+// inOrder checks that all writes were reported once and in order, also those that failed. It is
+// called after end.
+func (l *load) inOrder() error {
+	for writer, seen := range l.seen {
+		for i := 1; i < len(seen); i++ {
+			if seen[i] <= seen[i-1] {
+				return fmt.Errorf("writer %d: %d was reported after %d", writer, seen[i], seen[i-1])
+			}
+		}
+	}
+	return nil
+}
+
 // end stops the load and checks its events.
 func (l *load) end() error {
 	l.stop()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -67,7 +68,7 @@ func replaceAll(t *testing.T, etcd string, options server.Options, users bool) {
 			time.Sleep(durationFrom(t, "ROLLING_PAUSE", defaultPause))
 		}
 	}
-	if err := l.end(); err != nil {
+	if err := errors.Join(l.end(), l.inOrder()); err != nil {
 		t.Error(err)
 	}
 }
