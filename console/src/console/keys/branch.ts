@@ -4,7 +4,7 @@
 
 import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
-import { BRANCH_PAGES_MAX, PAGE_CHILDREN } from "./limits.ts";
+import { BRANCH_PAGES_MAX, PAGE_CHILDREN } from "../limits.ts";
 import { overlap, reading, type Span } from "./span.ts";
 
 /** What all branches of a tree share. An empty revision is set by the first response. */

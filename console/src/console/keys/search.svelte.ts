@@ -3,7 +3,7 @@
 import { fromWire } from "../api/bytes.ts";
 import { stream } from "../api/client.ts";
 import { isAbort } from "../api/errors.ts";
-import { LIST_BATCH } from "./limits.ts";
+import { LIST_BATCH } from "../limits.ts";
 import { reading, type Span } from "./span.ts";
 
 interface Query {

@@ -3,7 +3,7 @@
 import type { Bytes } from "../api/bytes.ts";
 import { isAbort } from "../api/errors.ts";
 import { Branch, pageOf, type Place, type Source } from "./branch.ts";
-import { LONE_LEVELS_MAX, MEASURES_MAX } from "./limits.ts";
+import { LONE_LEVELS_MAX, MEASURES_MAX } from "../limits.ts";
 
 export class Tree {
   readonly source: Source;

@@ -4,7 +4,7 @@
 // Invariant: any bytes end in a result or an error, since no page of a bucket is visited twice.
 
 import { fromArray } from "../api/bytes.ts";
-import { SNAPSHOT_CHUNK_BYTES } from "../keys/limits.ts";
+import { SNAPSHOT_CHUNK_BYTES } from "../limits.ts";
 
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;

@@ -3,7 +3,7 @@
 import { fromWire, toArray, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import type { RangeResponse } from "../api/messages.ts";
-import { COMPARED_KEYS } from "../keys/limits.ts";
+import { COMPARED_KEYS } from "../limits.ts";
 import { has, reading, type Span } from "../keys/span.ts";
 import { session } from "../shell/session.svelte.ts";
 import { checkFits, type Plan } from "../time/plan.ts";

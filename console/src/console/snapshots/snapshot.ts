@@ -1,7 +1,7 @@
 // The keys of a snapshot file. Values stay in the file; in memory are their places and digests.
 
 import { fromArray, type Bytes } from "../api/bytes.ts";
-import { SNAPSHOT_KEYS_MAX, SNAPSHOT_VERIFIED_BYTES_MAX } from "../keys/limits.ts";
+import { SNAPSHOT_KEYS_MAX, SNAPSHOT_VERIFIED_BYTES_MAX } from "../limits.ts";
 import { has, type Span } from "../keys/span.ts";
 import { count } from "../ui/format.ts";
 import { Bolt, damaged, part, viewOf, type Piece } from "./bolt.ts";

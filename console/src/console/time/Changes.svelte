@@ -2,7 +2,7 @@
 <script lang="ts">
   import Choice from "../../design/Choice.svelte";
   import { shellWord } from "../api/bytes.ts";
-  import { LIST_BATCH } from "../keys/limits.ts";
+  import { LIST_BATCH } from "../limits.ts";
   import Scope from "../keys/Scope.svelte";
   import { currentPrefix, readable } from "../keys/scope.ts";
   import { only } from "../keys/span.ts";

@@ -3,7 +3,7 @@
 import { fromWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import type { TxnResponse } from "../api/messages.ts";
-import { LIST_BATCH } from "../keys/limits.ts";
+import { LIST_BATCH } from "../limits.ts";
 import { reading, type Span } from "../keys/span.ts";
 import { readingKey } from "../keys/store.ts";
 import { session } from "../shell/session.svelte.ts";

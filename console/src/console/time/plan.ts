@@ -3,7 +3,7 @@
 import { toWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import type { TxnResponse } from "../api/messages.ts";
-import { GUARDED_KEYS_MAX } from "../keys/limits.ts";
+import { GUARDED_KEYS_MAX } from "../limits.ts";
 import { reading, type Span } from "../keys/span.ts";
 import { isAt, isNotAfter } from "../keys/store.ts";
 import { count, size } from "../ui/format.ts";

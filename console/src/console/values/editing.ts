@@ -4,7 +4,7 @@
 
 import { diff3Merge } from "node-diff3";
 import { fromText, parse, show, toText, type Bytes } from "../api/bytes.ts";
-import { MERGE_LINES_MAX } from "../keys/limits.ts";
+import { MERGE_LINES_MAX } from "../limits.ts";
 import { compact, indent, isJson } from "./json.ts";
 import { printable } from "./present.ts";
 

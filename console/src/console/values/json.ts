@@ -1,6 +1,6 @@
 // Lays out JSON by changing only its white space, so that no digit, escape or repeated name is lost.
 
-import { INDENT_LEVELS_MAX } from "../keys/limits.ts";
+import { INDENT_LEVELS_MAX } from "../limits.ts";
 
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/.source;
 const SPACE = new RegExp(`(${STRING})|\\s+`, "g");

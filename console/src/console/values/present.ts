@@ -3,7 +3,7 @@
 import { fromArray, toArray, toText, toWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import { explain, isAbort } from "../api/errors.ts";
-import { UNPACKED_BYTES_MAX, YAML_CHARS_MAX } from "../keys/limits.ts";
+import { UNPACKED_BYTES_MAX, YAML_CHARS_MAX } from "../limits.ts";
 import type { Options } from "../ui/editor.ts";
 import { size } from "../ui/format.ts";
 import { indent, isJson } from "./json.ts";
