@@ -5,6 +5,7 @@ use crate::{Call, Method, StepTimes, TraceContext};
 use bytes::Bytes;
 use std::fmt;
 use std::time::Duration;
+use tenet_base::limits::TRACED_KEY_BYTES_MAX;
 use tenet_cli::log::Field;
 use tenet_proto::Code;
 use tenet_proto::etcdserverpb as pb;
@@ -114,5 +115,6 @@ fn txn(request: &pb::TxnRequest) -> Vec<(&'static str, Field)> {
 }
 
 fn text(name: &'static str, value: &[u8]) -> (&'static str, Field) {
+    let value = &value[..value.len().min(TRACED_KEY_BYTES_MAX)];
     (name, String::from_utf8_lossy(value).into_owned().into())
 }

@@ -126,9 +126,16 @@ pub const LEARNERS_MAX: usize = 1;
 /// Largest lease time-to-live, in seconds.
 pub const LEASE_TTL_SECONDS_MAX: i64 = 9_000_000_000;
 
+/// Traced calls that wait to be sent to the collector; the spans of further ones are lost.
+pub const TRACED_CALLS_WAITING_MAX: usize = 4_096;
+/// Traced calls in one request to the collector.
+pub const TRACED_CALLS_SENT_MAX: usize = 256;
+/// Bytes of a key that a span shows.
+pub const TRACED_KEY_BYTES_MAX: usize = 1_024;
+
 /// Watches on one stream.
 pub const WATCHES_PER_STREAM_MAX: usize = 1_000_000;
-/// Changes that wait to be sent on one watch stream, in addition to two for each of its watches.
+/// Responses with events that wait on one watch stream, in addition to two for each of its watches.
 /// Beyond that, only the first missing revision is kept for each watch.
 pub const WATCH_CHANGES_WAITING_MAX: usize = 1_024;
 /// Responses to requests on a watch stream that can wait before the next request is read.
@@ -137,6 +144,8 @@ pub const WATCH_RESPONSES_WAITING_MAX: usize = 64;
 pub const WATCH_RESPONSE_REVISIONS_MAX: usize = 1_000;
 /// Size of the events at which a response to a watch that is catching up ends.
 pub const WATCH_RESPONSE_BYTES: usize = 512 * 1024;
+/// Bytes of successive changes that a watch gets in one response while it is up to date.
+pub const WATCH_RUN_BYTES_MAX: usize = 64 * 1024;
 /// Changes that a watch examines in one step while it catches up.
 pub const WATCH_STEP_CHANGES: usize = 10_000;
 /// Revisions that a watch may still miss when it rejoins the live watches.

@@ -183,13 +183,12 @@ impl<'a> Running<'a> {
             log::write(&Entry::new(Level::Warn, text).with("timeout-ms", limits::STOP_MS));
         }
         self.peers.disconnect();
-        let (audit_log, spans) = (self.audit_log.take(), self.spans.take());
-        // On a thread that may wait, as the last spans are sent by this runtime.
-        let closed_logs = tokio::task::spawn_blocking(move || {
-            audit_log.iter().for_each(AuditLog::flush);
-            spans.iter().for_each(|spans| spans.close());
-        });
-        let _ = closed_logs.await;
+        if let Some(audit_log) = self.audit_log.take() {
+            let _ = tokio::task::spawn_blocking(move || audit_log.flush()).await;
+        }
+        if let Some(spans) = &self.spans {
+            spans.close().await;
+        }
         log::write(&closed);
     }
 
