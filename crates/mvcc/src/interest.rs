@@ -97,8 +97,13 @@ impl<T: Copy + PartialEq> InterestIndex<T> {
 
     /// Calls `see` with the value of every interest that covers `key`.
     pub fn each(&self, key: &[u8], mut see: impl FnMut(T)) {
+        self.each_group(key, |values| values.iter().copied().for_each(&mut see));
+    }
+
+    /// Like [`InterestIndex::each`], but once for all equal interests. No group is empty.
+    pub fn each_group(&self, key: &[u8], mut see: impl FnMut(&[T])) {
         if let Some(values) = self.keys.get(key) {
-            values.iter().copied().for_each(&mut see);
+            see(values);
         }
         each(&self.ranges, key, &mut see);
     }
@@ -287,7 +292,7 @@ fn take_first<T>(mut node: Box<Node<T>>) -> (Link<T>, Box<Node<T>>) {
     }
 }
 
-fn each<T: Copy>(link: &Link<T>, key: &[u8], see: &mut impl FnMut(T)) {
+fn each<T>(link: &Link<T>, key: &[u8], see: &mut impl FnMut(&[T])) {
     let Some(node) = link else { return };
     if !node.reach.is_behind(key) {
         return;
@@ -295,7 +300,7 @@ fn each<T: Copy>(link: &Link<T>, key: &[u8], see: &mut impl FnMut(T)) {
     each(&node.left, key, see);
     if &node.span.start[..] <= key {
         if node.span.end.is_behind(key) {
-            node.values.iter().copied().for_each(&mut *see);
+            see(&node.values);
         }
         each(&node.right, key, see);
     }

@@ -108,15 +108,15 @@ pub(super) fn push_responses(
     cut_at: Option<usize>,
     out: &mut Vec<Bytes>,
 ) {
-    let head = head.encode_to_vec();
-    let cut_at = cut_at.filter(|max| head.len() + events.bytes() >= *max && events.len() > 1);
-    let Some(max) = cut_at else {
-        let mut message = Vec::with_capacity(head.len() + events.bytes());
-        message.extend_from_slice(&head);
+    let len = head.encoded_len() + events.bytes();
+    let Some(max) = cut_at.filter(|max| len >= *max && events.len() > 1) else {
+        let mut message = Vec::with_capacity(len);
+        head.encode_raw(&mut message);
         message.extend_from_slice(&events.bytes);
         out.push(message.into());
         return;
     };
+    let head = head.encode_to_vec();
     let mut start = 0;
     let mut rest = &events.ends[..];
     while !rest.is_empty() {

@@ -1,6 +1,6 @@
 //! The registry of watchers, which routes each published change to the matching ones.
 
-use super::inbox::{Inbox, Item, WatchRef};
+use super::inbox::{Changes, Inbox, Item, WatchRef};
 use super::session::WatchSession;
 use super::slab::Slab;
 use crate::identity::Identity;
@@ -178,8 +178,8 @@ pub(super) struct Watcher {
     pub(super) lagging: bool,
     /// Nothing was routed to it since the last progress notification.
     pub(super) quiet: bool,
-    /// The first and last change that it wants of the revision that is being routed.
-    part: Option<(u32, u32)>,
+    /// What it wants of the revision or run that is being routed.
+    part: Option<Changes>,
 }
 
 impl Watcher {
@@ -204,8 +204,9 @@ impl Watcher {
         !self.lagging && self.min_revision <= routed + 1 && self.start_revision <= routed
     }
 
-    fn wants(&self, event: &Event) -> bool {
-        !self.lagging && event.revision.0 >= self.min_revision && self.filter.passes(event)
+    /// Whether it wants a change like `event` at a revision.
+    fn wants(&self, event: &Event, revision: i64) -> bool {
+        !self.lagging && revision >= self.min_revision && self.filter.passes(event)
     }
 }
 
@@ -378,33 +379,70 @@ impl Hub {
         let mut revision = 0;
         for event in missing {
             if event.revision.0 != revision {
-                self.flush(revision, view, &mut wakes);
+                self.flush(view, &mut wakes);
                 revision = event.revision.0;
             }
             if self.watchers.get(slot).interest.covers(&event.key) {
                 touch(&mut self.watchers, &mut self.touched, slot, event);
             }
         }
-        self.flush(revision, view, &mut wakes);
+        self.flush(view, &mut wakes);
     }
 
     fn route(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
-        let last = view.revision().0;
         if self.watchers.len() > 0 {
-            let mut revision = 0;
-            for event in view.events(Revision(self.routed + 1), ReadMode::Blocking) {
-                let event = event.expect("the newest changes are in memory");
-                if event.revision.0 != revision {
-                    self.flush(revision, view, wakes);
-                    revision = event.revision.0;
-                }
+            self.route_changes(view, wakes);
+        }
+        self.routed = self.routed.max(view.revision().0);
+    }
+
+    fn route_changes(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+        let mut events = view
+            .events(Revision(self.routed + 1), ReadMode::Blocking)
+            .map(|event| event.expect("the newest changes are in memory"))
+            .peekable();
+        let mut run: Option<Run> = None;
+        // The first watcher of each interest in the change, and in the one before.
+        let (mut groups, mut before) = (Vec::new(), Vec::new());
+        while let Some(event) = events.next() {
+            let is_last = events
+                .peek()
+                .is_none_or(|next| next.revision != event.revision);
+            if event.sub > 0 || !is_last {
+                self.route_run(run.take(), view, wakes);
                 let (watchers, touched) = (&mut self.watchers, &mut self.touched);
                 self.index
                     .each(&event.key, |slot| touch(watchers, touched, slot, &event));
+                if is_last {
+                    self.flush(view, wakes);
+                }
+                continue;
             }
-            self.flush(revision, view, wakes);
+            std::mem::swap(&mut groups, &mut before);
+            groups.clear();
+            self.index
+                .each_group(&event.key, |slots| groups.push(slots[0]));
+            if !(groups == before && run.as_mut().is_some_and(|run| run.extend(&event))) {
+                self.route_run(run.take(), view, wakes);
+                run = (!groups.is_empty()).then(|| Run::new(event));
+            }
         }
-        self.routed = self.routed.max(last);
+        self.route_run(run, view, wakes);
+    }
+
+    fn route_run(&mut self, run: Option<Run>, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+        let Some(Run { event, last, .. }) = run else {
+            return;
+        };
+        self.index.each(&event.key, |slot| {
+            let watcher = self.watchers.get_mut(slot);
+            if watcher.wants(&event, last) {
+                let first = event.revision.0.max(watcher.min_revision);
+                watcher.part = Some(Changes::Run { first, last });
+                self.touched.push(slot);
+            }
+        });
+        self.flush(view, wakes);
     }
 
     fn jump(&mut self, newest: i64, wakes: &mut Vec<Waker>) {
@@ -431,17 +469,15 @@ impl Hub {
         self.routed = newest;
     }
 
-    /// Puts the changes of one revision into the inboxes of the touched watchers.
-    fn flush(&mut self, revision: i64, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+    /// Puts the changes of one revision or run into the inboxes of the touched watchers.
+    fn flush(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
         for slot in self.touched.drain(..) {
             let watcher = self.watchers.get_mut(slot);
-            let (first, last) = watcher.part.take().expect("touched");
+            let changes = watcher.part.take().expect("touched");
             watcher.quiet = false;
             let item = Item::Changes {
                 watch: watcher.watch,
-                revision,
-                first,
-                last,
+                changes,
                 view: Arc::clone(view),
             };
             let watches = self.sessions.get(watcher.session).watches;
@@ -449,7 +485,7 @@ impl Hub {
             if !watcher.inbox.push_changes(item, max, self.now_ms, wakes) {
                 watcher.lagging = true;
                 self.lagging += 1;
-                let watch = watcher.watch;
+                let (watch, (revision, _)) = (watcher.watch, changes.revisions());
                 let item = Item::Behind { watch, revision };
                 watcher.inbox.push(item, self.now_ms, wakes);
             }
@@ -477,14 +513,13 @@ impl Hub {
     fn set_back(&mut self, items: Vec<Item>, wakes: &mut Vec<Waker>) {
         let mut behind: BTreeMap<u64, (WatchRef, i64)> = BTreeMap::new();
         for item in items {
-            // Progress items are dropped: the events before them are not sent yet.
-            if let Item::Changes {
-                watch, revision, ..
-            }
-            | Item::Behind { watch, revision } = item
-            {
-                behind.entry(watch.epoch).or_insert((watch, revision));
-            }
+            let (watch, revision) = match item {
+                Item::Changes { watch, changes, .. } => (watch, changes.revisions().0),
+                Item::Behind { watch, revision } => (watch, revision),
+                // Progress items are dropped: the events before them are not sent yet.
+                _ => continue,
+            };
+            behind.entry(watch.epoch).or_insert((watch, revision));
         }
         let now_ms = self.now_ms;
         for watcher in self.watchers.iter_mut() {
@@ -537,18 +572,52 @@ impl Hub {
     }
 }
 
+/// Successive revisions with one change each, of the same kind and for the same watchers. They are
+/// routed at the cost of one, and sent in one response.
+struct Run {
+    /// The first change.
+    event: Event,
+    last: i64,
+    bytes: usize,
+}
+
+impl Run {
+    fn new(event: Event) -> Run {
+        Run {
+            last: event.revision.0,
+            bytes: event.record.len(),
+            event,
+        }
+    }
+
+    /// Adds the next revision, which has the same watchers. Returns false if it does not fit.
+    fn extend(&mut self, next: &Event) -> bool {
+        let bytes = self.bytes + next.record.len();
+        let fits = next.is_delete == self.event.is_delete && bytes <= limits::WATCH_RUN_BYTES_MAX;
+        if fits {
+            (self.last, self.bytes) = (next.revision.0, bytes);
+        }
+        fits
+    }
+}
+
 /// Adds an event of the revision that is being routed to the part that a watcher wants.
 fn touch(watchers: &mut Slab<Watcher>, touched: &mut Vec<u32>, slot: u32, event: &Event) {
     let watcher = watchers.get_mut(slot);
-    if !watcher.wants(event) {
+    let revision = event.revision.0;
+    if !watcher.wants(event, revision) {
         return;
     }
-    match &mut watcher.part {
-        Some((_, last)) => *last = event.sub,
-        None => {
-            watcher.part = Some((event.sub, event.sub));
-            touched.push(slot);
-        }
+    if let Some(Changes::Part { last, .. }) = &mut watcher.part {
+        *last = event.sub;
+    } else {
+        let (first, last) = (event.sub, event.sub);
+        watcher.part = Some(Changes::Part {
+            revision,
+            first,
+            last,
+        });
+        touched.push(slot);
     }
 }
 

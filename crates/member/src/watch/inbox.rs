@@ -14,15 +14,44 @@ pub(super) struct WatchRef {
     pub(super) epoch: u64,
 }
 
-/// An item that a session turns into responses. The order of items is the order of responses.
-#[derive(Debug)]
-pub(super) enum Item {
-    /// The watch wants some of the changes `first` to `last` of a revision.
-    Changes {
-        watch: WatchRef,
+/// Places in the history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Changes {
+    /// The changes `first` and `last` of a revision, and some of those between.
+    Part {
         revision: i64,
         first: u32,
         last: u32,
+    },
+    /// The revisions `first` to `last`, which have one change each.
+    Run { first: i64, last: i64 },
+}
+
+impl Changes {
+    /// The first and the last revision.
+    pub(super) fn revisions(self) -> (i64, i64) {
+        match self {
+            Changes::Part { revision, .. } => (revision, revision),
+            Changes::Run { first, last } => (first, last),
+        }
+    }
+
+    /// Whether the watch wants every one of them.
+    pub(super) fn are_all_wanted(self) -> bool {
+        match self {
+            Changes::Part { first, last, .. } => first == last,
+            Changes::Run { .. } => true,
+        }
+    }
+}
+
+/// An item that a session turns into responses. The order of items is the order of responses.
+#[derive(Debug)]
+pub(super) enum Item {
+    /// The watch wants changes.
+    Changes {
+        watch: WatchRef,
+        changes: Changes,
         /// Keeps the changes readable after a compaction.
         view: Arc<View>,
     },
@@ -99,6 +128,13 @@ impl Inbox {
         Some(item)
     }
 
+    /// Returns the unsent rest of the changes that were taken last.
+    pub(super) fn put_back(&self, rest: Item) {
+        let mut contents = self.0.lock();
+        contents.changes += 1;
+        contents.items.push_front(rest);
+    }
+
     /// Whether the queue is empty. Then `waker` is registered for the next item.
     pub(super) fn is_drained(&self, waker: &Waker) -> bool {
         let mut contents = self.0.lock();
@@ -110,18 +146,30 @@ impl Inbox {
         }
     }
 
-    /// Number of queued changes.
+    /// Number of queued revisions.
     pub(super) fn waiting(&self) -> u64 {
-        self.0.lock().changes as u64
+        let revisions = |item: &Item| match item {
+            Item::Changes { changes, .. } => {
+                let (first, last) = changes.revisions();
+                last.abs_diff(first) + 1
+            }
+            _ => 0,
+        };
+        self.0.lock().items.iter().map(revisions).sum()
     }
 
-    /// Takes all items, if there are changes and none was taken since `since_ms`.
+    /// Takes all items, if there are changes and none was taken since `since_ms`. A change of
+    /// rights stays: it also guards the changes that are yet to come.
     pub(super) fn take_back(&self, since_ms: u64) -> Option<VecDeque<Item>> {
         let mut contents = self.0.lock();
         if contents.changes == 0 || contents.moved_ms > since_ms {
             return None;
         }
         contents.changes = 0;
-        Some(std::mem::take(&mut contents.items))
+        let items = std::mem::take(&mut contents.items);
+        if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
+            contents.items.push_back(Item::RightsChanged);
+        }
+        Some(items)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::encode::{self, Events};
 use super::hub::{Filter, Shared, WatchSpec, Watcher};
-use super::inbox::{Inbox, Item, WatchRef};
+use super::inbox::{Changes, Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
 use crate::auth_info::AuthInfo;
 use bytes::Bytes;
@@ -60,6 +60,17 @@ struct Watch {
     who: AuthInfo,
 }
 
+impl Watch {
+    fn check_rights(&self, auth: &Auth) -> Result<(), ApiError> {
+        let (key, range_end) = match &self.spec.interest {
+            Interest::Key(key) => (key, &[][..]),
+            Interest::Range(key, None) => (key, &[0][..]),
+            Interest::Range(key, Some(end)) => (key, &end[..]),
+        };
+        may_read(auth, &self.who, key, range_end)
+    }
+}
+
 /// A lagging watch, and the revision before which it has all events.
 #[derive(Clone, Copy, Debug)]
 struct Lag {
@@ -67,12 +78,21 @@ struct Lag {
     cursor: i64,
 }
 
-/// The last response with a single event, encoded: often the next watch needs the same.
+/// The events of the last response, encoded: often the next watch needs the same.
 #[derive(Debug, Default)]
 struct Memo {
-    place: Option<(i64, u32)>,
-    prev_kv: bool,
+    /// Their places, and whether they have previous values. `None` if they suit no other watch.
+    of: Option<(Changes, bool)>,
     events: Events,
+}
+
+impl Memo {
+    /// Empties it for the next response.
+    fn clear(&mut self) -> &mut Events {
+        self.of = None;
+        self.events.clear();
+        &mut self.events
+    }
 }
 
 /// One watch stream of a client.
@@ -88,7 +108,6 @@ pub struct WatchSession {
     /// An item of the inbox whose events have to be read from the medium.
     held: Option<Item>,
     memo: Memo,
-    events: Events,
     /// See [`Pulled::Anonymous`].
     is_anonymous: bool,
 }
@@ -107,7 +126,6 @@ impl WatchSession {
             lags: VecDeque::new(),
             held: None,
             memo: Memo::default(),
-            events: Events::default(),
             is_anonymous: false,
         }
     }
@@ -164,6 +182,7 @@ impl WatchSession {
             }
             if let Some(lag) = self.lags.pop_front() {
                 return match self.catch_up(lag, mode, out) {
+                    Ok(()) if self.is_anonymous => Pulled::Anonymous,
                     Ok(()) => Pulled::Part,
                     Err(error) => {
                         self.lags.push_front(lag);
@@ -175,6 +194,8 @@ impl WatchSession {
                 return Pulled::Part;
             }
             if self.answers.is_empty() && self.inbox.is_drained(waker) {
+                // An idle stream keeps no buffer.
+                self.memo = Memo::default();
                 return Pulled::All;
             }
         }
@@ -298,17 +319,10 @@ impl WatchSession {
     }
 
     /// Cancels the watches that their users may not have any more.
-    fn check_rights(&mut self) {
-        let view = self.shared.views.load();
-        let auth = &view.cluster.auth;
+    fn check_rights(&mut self, auth: &Auth) {
         let mut ended = Vec::new();
         for (id, watch) in &self.watches {
-            let (key, range_end) = match &watch.spec.interest {
-                Interest::Key(key) => (key, &[][..]),
-                Interest::Range(key, None) => (key, &[0][..]),
-                Interest::Range(key, Some(end)) => (key, &end[..]),
-            };
-            match may_read(auth, &watch.who, key, range_end) {
+            match watch.check_rights(auth) {
                 Ok(()) => {}
                 Err(ApiError::UserEmpty) => self.is_anonymous = true,
                 Err(error) => ended.push((*id, rejection(error))),
@@ -351,11 +365,9 @@ impl WatchSession {
         match *item {
             Item::Changes {
                 watch,
-                revision,
-                first,
-                last,
+                changes,
                 ref view,
-            } => return self.send_changes(watch, revision, (first, last), (view, mode), out),
+            } => return self.send_changes(watch, changes, (view, mode), out),
             Item::Behind { watch, revision } => {
                 if self.watch(watch).is_some() {
                     self.lags.push_back(Lag {
@@ -375,7 +387,7 @@ impl WatchSession {
                     out.push(encode::response(&self.head(revision, id)));
                 }
             }
-            Item::RightsChanged => self.check_rights(),
+            Item::RightsChanged => self.check_rights(&self.shared.views.load().cluster.auth),
             Item::NotifyDue => {
                 let mut hub = self.shared.hub.lock();
                 for slot in self.watches.values().filter_map(|watch| watch.slot) {
@@ -389,42 +401,32 @@ impl WatchSession {
     fn send_changes(
         &mut self,
         watch: WatchRef,
-        revision: i64,
-        (first, last): (u32, u32),
-        (view, mode): (&View, ReadMode),
+        changes: Changes,
+        (view, mode): (&Arc<View>, ReadMode),
         out: &mut Vec<Bytes>,
     ) -> Result<(), ReadError> {
-        let head = self.head(revision, watch.id);
         let found = self.watches.get(&watch.id);
-        let Some(found) = found.filter(|found| found.epoch == watch.epoch) else {
+        let Some(Watch { spec, .. }) = found.filter(|found| found.epoch == watch.epoch) else {
             return Ok(());
         };
-        let spec = &found.spec;
-        let alone = first == last;
-        let events = if alone {
-            &mut self.memo.events
-        } else {
-            &mut self.events
-        };
-        let place = (revision, first);
-        let known = self.memo.place == Some(place) && self.memo.prev_kv == spec.prev_kv;
-        if !(alone && known) {
-            events.clear();
-            if alone {
-                self.memo.place = None;
-            }
-            for event in view.changes(Revision(revision), first, last, mode) {
-                let event = event?;
-                if alone || (spec.interest.covers(&event.key) && spec.filter.passes(&event)) {
-                    lag::push(spec, &event, view, mode, events)?;
-                }
-            }
+        let (_, last) = changes.revisions();
+        let mut sent = last;
+        let wanted = Some((changes, spec.prev_kv));
+        if self.memo.of != wanted {
+            sent = read(changes, spec, (view, mode), self.memo.clear())?;
+            self.memo.of = wanted.filter(|_| sent == last && changes.are_all_wanted());
         }
-        if alone {
-            self.memo.place = Some(place);
-            self.memo.prev_kv = spec.prev_kv;
+        if sent < last {
+            let (first, view) = (sent + 1, Arc::clone(view));
+            let changes = Changes::Run { first, last };
+            self.inbox.put_back(Item::Changes {
+                watch,
+                changes,
+                view,
+            });
         }
-        send(&self.shared, &head, events, spec.fragment, out);
+        let head = self.head(sent, watch.id);
+        send(&self.shared, &head, &self.memo.events, spec.fragment, out);
         Ok(())
     }
 
@@ -438,11 +440,15 @@ impl WatchSession {
             return Ok(());
         };
         let view = self.shared.views.load();
-        // Checked when the watch was created, and after each change of rights.
+        // This view may be newer than the last change of rights that was taken from the inbox.
+        let auth = &view.cluster.auth;
+        if self.watches[&lag.watch.id].check_rights(auth).is_err() {
+            self.check_rights(auth);
+            return Ok(());
+        }
         let keys = view.keys(Authorized::internal());
-        self.events.clear();
         let spec = &self.watches[&lag.watch.id].spec;
-        let found = lag::read(spec, lag.cursor, keys, mode, &mut self.events)?;
+        let found = lag::read(spec, lag.cursor, keys, mode, self.memo.clear())?;
         let next = match found {
             CatchUp::Compacted(at) => {
                 self.end_compacted(lag.watch.id, at);
@@ -451,9 +457,9 @@ impl WatchSession {
             CatchUp::Until(next) => next,
         };
         let revision = view.revision().get();
-        if !self.events.is_empty() {
+        if !self.memo.events.is_empty() {
             let head = self.head(revision, lag.watch.id);
-            send(&self.shared, &head, &self.events, spec.fragment, out);
+            send(&self.shared, &head, &self.memo.events, spec.fragment, out);
         }
         lag.cursor = lag.cursor.max(next);
         let at_head = next > revision;
@@ -506,6 +512,41 @@ impl Budget {
         }
         self.seen = out.len();
         self.left > 0
+    }
+}
+
+/// Appends the events that a watch wants. Returns the last revision that was read: previous values
+/// can make a run too long for one response.
+fn read(
+    changes: Changes,
+    spec: &WatchSpec,
+    (view, mode): (&View, ReadMode),
+    events: &mut Events,
+) -> Result<i64, ReadError> {
+    match changes {
+        Changes::Part {
+            revision,
+            first,
+            last,
+        } => {
+            for event in view.changes(Revision(revision), first, last, mode) {
+                let event = event?;
+                if spec.interest.covers(&event.key) && spec.filter.passes(&event) {
+                    lag::push(spec, &event, view, mode, events)?;
+                }
+            }
+            Ok(revision)
+        }
+        Changes::Run { first, last } => {
+            for event in view.events(Revision(first), mode) {
+                let event = event?;
+                lag::push(spec, &event, view, mode, events)?;
+                if event.revision.0 == last || events.bytes() >= limits::WATCH_RESPONSE_BYTES {
+                    return Ok(event.revision.0);
+                }
+            }
+            Ok(last)
+        }
     }
 }
 

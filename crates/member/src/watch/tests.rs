@@ -11,6 +11,7 @@ use std::task::Waker;
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{ClusterId, Index, MemberId, Rng as _, Term};
+use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, InternalRaftRequest, PutRequest, RequestHeader,
@@ -20,7 +21,7 @@ use tenet_proto::etcdserverpb::{
 use tenet_proto::mvccpb::event::EventType;
 use tenet_proto::mvccpb::{Event, KeyValue};
 use tenet_proto::prost::Message as _;
-use tenet_state::{Config, State};
+use tenet_state::{Config, ROOT, State};
 use tenet_store::ReadMode;
 
 /// A small limit, so that responses are fragmented.
@@ -90,7 +91,8 @@ impl World {
         self.index += 1;
         request.header = Some(RequestHeader {
             id: self.index,
-            ..RequestHeader::default()
+            username: ROOT.to_owned(),
+            auth_revision: self.state.auth().revision(),
         });
         let applied = self.state.apply(Index(self.index), Term(1), &request);
         applied.expect("no fatal entries").result.expect("valid");
@@ -413,8 +415,11 @@ fn random_ops(rng: &mut SplitMix64) -> Vec<(Bytes, Option<Bytes>)> {
 
 fn write_some(world: &mut World, rng: &mut SplitMix64, count: u64) {
     let mut revision = world.revision();
+    // Revisions with one change each are routed in runs.
+    let ops_max = [1, usize::MAX][rng.below(2) as usize];
     for _ in 0..count {
-        let ops = random_ops(rng);
+        let mut ops = random_ops(rng);
+        ops.truncate(ops_max);
         let before = world.events.len();
         world.write(revision + 1, &ops);
         revision += i64::from(world.events.len() > before);
@@ -562,5 +567,121 @@ fn a_watch_that_is_not_read_keeps_only_a_cursor() {
     let watch = reader.watches.get_mut(&0).unwrap();
     if !watch.ended {
         watch.check_complete(&world, last);
+    }
+}
+
+fn watch_key(session: &mut WatchSession, key: &'static str, who: &AuthInfo) {
+    let create = WatchCreateRequest {
+        key: key.into(),
+        prev_kv: true,
+        ..WatchCreateRequest::default()
+    };
+    let request_union = Some(RequestUnion::CreateRequest(create));
+    session.request(WatchRequest { request_union }, who);
+    assert!(!responses(session)[0].canceled);
+}
+
+/// All that a session has to send, pulled in the smallest steps.
+fn responses(session: &mut WatchSession) -> Vec<WatchResponse> {
+    let mut out = Vec::new();
+    while session.pull(Waker::noop(), 1, ReadMode::Blocking, &mut out) == Pulled::Part {}
+    let decode = |bytes| WatchResponse::decode(bytes).expect("a response");
+    out.into_iter().map(decode).collect()
+}
+
+impl World {
+    /// Puts each key in a revision of its own, with a value of so many bytes.
+    fn put_each(&mut self, keys: &[&'static str], bytes: usize) {
+        for key in keys {
+            let put = (Bytes::from(*key), Some(vec![b'v'; bytes].into()));
+            self.write(self.state.revision().get() + 1, &[put]);
+        }
+    }
+
+    fn apply_with(&mut self, fill: impl FnOnce(&mut InternalRaftRequest)) {
+        let mut request = InternalRaftRequest::default();
+        fill(&mut request);
+        self.apply(request);
+    }
+
+    /// Enables authentication, with the users root and ann, who both have all rights.
+    fn enable_auth(&mut self) {
+        for name in [ROOT, "ann"] {
+            let add = pb::AuthUserAddRequest {
+                name: name.to_owned(),
+                hashed_password: "aGFzaA==".to_owned(),
+                ..pb::AuthUserAddRequest::default()
+            };
+            self.apply_with(|entry| entry.auth_user_add = Some(add.into()));
+            let (user, role) = (name.to_owned(), ROOT.to_owned());
+            let grant = pb::AuthUserGrantRoleRequest { user, role };
+            self.apply_with(|entry| entry.auth_user_grant_role = Some(grant.into()));
+        }
+        self.apply_with(|entry| entry.auth_enable = Some(Box::default()));
+        self.publish();
+    }
+}
+
+/// The revision of each response, and the number of its events.
+fn shapes(session: &mut WatchSession) -> Vec<(i64, usize)> {
+    let shape = |one: WatchResponse| (one.header.unwrap().revision, one.events.len());
+    responses(session).into_iter().map(shape).collect()
+}
+
+#[test]
+fn revisions_come_together_but_do_not_overtake_those_of_another_watch() {
+    let mut world = World::new(1);
+    let mut session = world.hub.open();
+    watch_key(&mut session, "a", &AuthInfo::Member);
+    watch_key(&mut session, "b", &AuthInfo::Member);
+    world.put_each(&["a", "a", "a", "b", "a", "c", "a"], 1);
+    world.publish();
+    assert_eq!(world.hub.counts().waiting, 6);
+    assert_eq!(shapes(&mut session), [(4, 3), (5, 1), (6, 1), (8, 1)]);
+}
+
+#[test]
+fn large_values_end_a_response_also_as_previous_ones() {
+    let mut world = World::new(1);
+    let mut session = world.hub.open();
+    watch_key(&mut session, "a", &AuthInfo::Member);
+    world.put_each(&["a", "a"], 600_000);
+    world.put_each(&["a", "a", "a"], 1);
+    world.publish();
+    assert_eq!(shapes(&mut session), [(2, 1), (3, 1), (4, 1), (6, 2)]);
+}
+
+#[test]
+fn a_watcher_that_reads_late_gets_nothing_from_after_its_rights_ended() {
+    // Its changes are taken back before the rights end, or after; and it may read before the
+    // applier has told the hub.
+    for (before_ms, is_told) in [(0, true), (4_000, true), (4_000, false)] {
+        let mut world = World::new(1);
+        world.enable_auth();
+        let mut session = world.hub.open();
+        for key in ["lags", "current"] {
+            watch_key(&mut session, key, &AuthInfo::User("ann".into()));
+        }
+        world.put_each(&["lags"], 1);
+        world.publish();
+        world.hub.tick(before_ms);
+        let delete = pb::AuthUserDeleteRequest { name: "ann".into() };
+        world.apply_with(|entry| entry.auth_user_delete = Some(delete.into()));
+        world.state.publish();
+        if is_told {
+            world.hub.rights_changed();
+            world.hub.tick(8_000);
+        }
+        world.put_each(&["current", "lags"], 1);
+        match is_told {
+            true => world.publish(),
+            false => world.state.publish(),
+        }
+        let ends = |one: &WatchResponse| one.canceled && one.events.is_empty();
+        let got = responses(&mut session);
+        assert!(
+            got.len() == 2 && got.iter().all(ends),
+            "{before_ms} {is_told}: {got:?}"
+        );
     }
 }
