@@ -4,7 +4,8 @@
 //! stops when the client disconnects or reads nothing for [`SNAPSHOT_UNREAD_MS`]. At most
 //! [`SNAPSHOTS_MAX`] run at once, since each holds one state and the pages that it is filling.
 
-use crate::node::{ETCD_CLUSTER_VERSION, Node};
+use crate::node::Node;
+use crate::status::storage_version;
 use bytes::Bytes;
 use ring::digest::{Context, SHA256};
 use std::sync::Arc;
@@ -49,6 +50,8 @@ pub struct SnapshotStream {
     /// Unsent bytes of the file.
     left_bytes: u64,
     ended: bool,
+    /// The storage version of the file.
+    version: String,
 }
 
 impl Node {
@@ -64,6 +67,7 @@ impl Node {
             Outcome::Export(export) => export,
             other => unreachable!("a snapshot was answered with {other:?}"),
         };
+        let version = storage_version(Some(export.cluster_version));
         let (sender, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
         let (announce, announced) = tokio::sync::oneshot::channel();
         let node = self.clone();
@@ -88,6 +92,7 @@ impl Node {
             piece: Bytes::new(),
             left_bytes: announced.await.map_err(|_| ApiError::Stopped)?,
             ended: false,
+            version,
         })
     }
 }
@@ -145,7 +150,7 @@ impl SnapshotStream {
             header: None,
             remaining_bytes: self.left_bytes,
             blob: self.piece.split_to(blob_bytes),
-            version: ETCD_CLUSTER_VERSION.to_owned(),
+            version: self.version.clone(),
         }))
     }
 }
@@ -191,6 +196,7 @@ mod tests {
             piece: Bytes::new(),
             left_bytes,
             ended: false,
+            version: String::new(),
         };
         let mut last = None;
         while let Some(message) = stream.next().await {
