@@ -319,9 +319,10 @@ impl Frontend {
             return Err(ApiError::RequestTooLarge);
         }
         let permit = self.progress.admit(bytes)?;
-        let data = request.encode_to_vec().into();
+        let mut data = Vec::with_capacity(bytes);
+        request.encode_raw(&mut data);
         Ok(Prepared {
-            data,
+            data: data.into(),
             request: Box::new(request),
             permit,
         })

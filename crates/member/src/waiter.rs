@@ -14,6 +14,9 @@ use tenet_state::{Export, HashJob, Response};
 pub enum Outcome {
     /// A write was committed and applied here, with this response.
     Applied(Response),
+    /// The entry of a write had no effect, since users or roles had changed after it was proposed.
+    /// This is its data, to be proposed again.
+    Outdated(Bytes),
     /// The condition for a retry is met.
     Retry,
     /// The keys on a lease, ascending; `None` if there is no such lease.

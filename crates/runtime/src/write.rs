@@ -47,13 +47,9 @@ impl Node {
         } else {
             prepared
         };
-        // Kept for the rare case that users change while the entry is in the log.
-        let again = who.outlives_revisions().then(|| prepared.data.clone());
-        let outcome = match (self.propose(prepared).await, again) {
-            (Err(ApiError::AuthOldRevision), Some(data)) => {
-                Box::pin(self.propose_again(data, who)).await
-            }
-            (outcome, _) => outcome,
+        let outcome = match self.propose(prepared).await {
+            Ok(Outcome::Outdated(data)) => Box::pin(self.propose_again(data, who)).await,
+            outcome => outcome,
         };
         match outcome {
             Ok(Outcome::Applied(mut response)) => {
@@ -88,10 +84,13 @@ impl Node {
     /// Proposes a write again whose entry was rejected, without effect, because the users had
     /// changed since it was proposed.
     async fn propose_again(&self, data: Bytes, who: &AuthInfo) -> Result<Outcome, ApiError> {
+        if !who.outlives_revisions() {
+            return Err(ApiError::AuthOldRevision);
+        }
         for _ in 0..REVISION_RETRIES_MAX {
             let prepared = self.frontend().prepare_again(data.clone(), who)?;
             match self.propose(prepared).await {
-                Err(ApiError::AuthOldRevision) => {}
+                Ok(Outcome::Outdated(_)) => {}
                 outcome => return outcome,
             }
         }

@@ -55,9 +55,10 @@ impl Waiter for Client {
             }
             return;
         }
-        let result = result.map(|outcome| match outcome {
-            Outcome::Applied(response) => Some(response),
-            _ => None,
+        let result = result.and_then(|outcome| match outcome {
+            Outcome::Applied(response) => Ok(Some(response)),
+            Outcome::Outdated(_) => Err(ApiError::AuthOldRevision),
+            _ => Ok(None),
         });
         let answer = ClientResult {
             request: self.request,

@@ -40,7 +40,7 @@ use tenet_proto::prost;
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
-use tenet_state::{Auth, Authorized, Fatal, Response, State};
+use tenet_state::{Auth, Authorized, Fatal, State};
 use tenet_store::Scrubbed;
 
 /// Most entries applied between two publications.
@@ -535,7 +535,11 @@ impl<W: Waiter> Applier<W> {
             .as_ref()
             .is_some_and(|compaction| compaction.physical);
         if let Some((waiter, permit)) = waiter {
-            self.answer(waiter, permit, physical, applied.result);
+            let result = match applied.result {
+                Err(ApiError::AuthOldRevision) => Ok(Outcome::Outdated(entry.data.clone())),
+                result => result.map(Outcome::Applied),
+            };
+            self.answer(waiter, permit, physical, result);
         }
         Ok(())
     }
@@ -547,13 +551,11 @@ impl<W: Waiter> Applier<W> {
         waiter: W,
         permit: Option<Permit>,
         physical: bool,
-        result: Result<Response, ApiError>,
+        result: Result<Outcome, ApiError>,
     ) {
         match result {
-            Ok(response) if physical => self.settle(waiter, Outcome::Applied(response)),
-            result => self
-                .answers
-                .push((waiter, result.map(Outcome::Applied), permit)),
+            Ok(outcome) if physical => self.settle(waiter, outcome),
+            result => self.answers.push((waiter, result, permit)),
         }
     }
 
