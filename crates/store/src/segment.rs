@@ -382,13 +382,18 @@ impl SegmentBuilder {
         self.directory.push(rev, tombstone, self.data.len(), crc);
     }
 
-    /// Copies a record from another segment.
-    pub(crate) fn copy(&mut self, record: &Record) {
-        record.verify();
-        self.data.extend_from_slice(&record.data);
-        let end = self.data.len();
-        self.directory
-            .push(record.rev, record.tombstone, end, record.crc);
+    /// Copies all records of a segment in memory. They keep their checksums, which are verified
+    /// before they are written to a file.
+    pub(crate) fn extend(&mut self, segment: &Segment) {
+        let (from, start) = (&segment.directory, self.data.len());
+        let block = segment.block(0..from.len(), ReadMode::Cached);
+        self.data
+            .extend_from_slice(&block.expect("it is in memory").bytes);
+        for at in 0..from.len() {
+            let end = start + from.span(at).end;
+            self.directory
+                .push(from.rev(at), from.is_tombstone(at), end, from.crc(at));
+        }
     }
 
     /// The bytes of the record at `rev`.

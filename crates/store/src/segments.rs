@@ -21,7 +21,7 @@ use crate::record_set::RecordSet;
 use crate::scrub::{Part, Pass, ScrubStep, Scrubbed};
 use crate::segment::{Segment, SegmentBuilder};
 use crate::view::{Placed, View};
-use crate::{ReadError, ReadMode, Records, Rev, StoreSize};
+use crate::{ReadError, Records, Rev, StoreSize};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -749,13 +749,7 @@ fn merge(group: &[Placed]) -> Segment {
     let data_bytes = directories().map(|directory| directory.data_bytes()).sum();
     let mut builder = SegmentBuilder::with_capacity(records, data_bytes);
     for Placed { segment, .. } in group {
-        let len = segment.directory().len();
-        let block = segment.block(0..len, ReadMode::Cached);
-        let block = block.expect("it is in memory");
-        for at in 0..len {
-            let record = segment.record_of(0, at, &block).expect("it is in memory");
-            builder.copy(&record);
-        }
+        builder.extend(segment);
     }
     builder.finish().expect("segments have records")
 }
