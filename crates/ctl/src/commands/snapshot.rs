@@ -132,6 +132,7 @@ fn fetch(session: &Session, client: &Client, part: &str) -> Result<String, Failu
 struct Fetched {
     file: File,
     bytes: u64,
+    synced_bytes: u64,
     sum: Context,
     /// The last bytes, which may be the checksum.
     tail: Vec<u8>,
@@ -143,6 +144,7 @@ impl Fetched {
         Fetched {
             file,
             bytes: 0,
+            synced_bytes: 0,
             sum: Context::new(&SHA256),
             tail: Vec::new(),
             version: String::new(),
@@ -155,7 +157,18 @@ impl Fetched {
         let summed = self.tail.len().saturating_sub(SUM_BYTES);
         self.sum.update(&self.tail[..summed]);
         self.tail.drain(..summed);
-        self.file.write_all(blob).map_err(|error| error.to_string())
+        self.write(blob).map_err(|error| error.to_string())
+    }
+
+    /// Writes and syncs in small steps. A backup often shares a disk with a member, whose log would
+    /// wait for one sync of the whole file.
+    fn write(&mut self, blob: &[u8]) -> std::io::Result<()> {
+        self.file.write_all(blob)?;
+        if self.bytes - self.synced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
+            self.file.sync_data()?;
+            self.synced_bytes = self.bytes;
+        }
+        Ok(())
     }
 
     /// Verifies and syncs the snapshot, and returns its length and version.
