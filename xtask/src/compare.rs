@@ -12,6 +12,7 @@ mod measure;
 mod render;
 mod scenario;
 mod server;
+mod stalls;
 mod store;
 mod threads;
 mod users;

@@ -24,6 +24,7 @@ impl Describe for Load {
     fn operation(&self) -> &'static str {
         match self.call {
             Call::Put { .. } => "put",
+            Call::Txn { .. } => "txn",
             Call::Range { .. } => "range",
             Call::Login { .. } => "login",
         }
@@ -38,6 +39,9 @@ impl Describe for Load {
             } => {
                 let form = if *is_json { " as JSON" } else { "" };
                 format!("put {} B keys, {value_size} B values{form}", space.key_size)
+            }
+            Call::Txn { space, value_size } => {
+                format!("txn {} B keys, {value_size} B values", space.key_size)
             }
             Call::Login { wrong: false, .. } => "login".into(),
             Call::Login { wrong: true, .. } => "login with wrong passwords".into(),
@@ -90,6 +94,10 @@ impl Describe for Load {
                 options["keys"] = space.json();
                 options["serializable"] = (*serializable).into();
                 options["limit"] = (*limit).into();
+            }
+            Call::Txn { space, value_size } => {
+                options["keys"] = space.json();
+                options["value_size"] = (*value_size).into();
             }
             Call::Login { wrong, .. } => options["wrong"] = (*wrong).into(),
         }

@@ -220,6 +220,10 @@ pub(crate) const PUT: Group = Group {
     title: "Put",
     flags: &[&VALUE_SIZE, &GATEWAY, &ORDER],
 };
+pub(crate) const TXN: Group = Group {
+    title: "Txn",
+    flags: &[&VALUE_SIZE, &ORDER],
+};
 pub(crate) const RANGE: Group = Group {
     title: "Range",
     flags: &[&CONSISTENCY, &RANGE_LIMIT, &ORDER],

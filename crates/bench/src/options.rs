@@ -14,7 +14,7 @@ use crate::flags::{
     GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN,
     LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT, PUT_RATE, QUIET, RANGE,
     RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
-    TOTAL, TTL, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, Order, Values};
 use crate::login::User;
@@ -29,7 +29,7 @@ struct Program {
     build: fn(&Settings) -> Result<Command, String>,
 }
 
-static PROGRAMS: [Program; 7] = [
+static PROGRAMS: [Program; 8] = [
     Program {
         name: "put",
         about: "write keys",
@@ -39,6 +39,18 @@ static PROGRAMS: [Program; 7] = [
                 space: space(settings, order(settings)),
                 value_size: size(settings, &VALUE_SIZE),
                 is_json: settings.bool(&GATEWAY),
+            };
+            load(settings, call)?.check().map(Command::Load)
+        },
+    },
+    Program {
+        name: "txn",
+        about: "compare a key's revision, and write it or else read it, as Kubernetes does",
+        groups: &[TXN, LOAD, KEY_FLAGS, REPORT],
+        build: |settings| {
+            let call = Call::Txn {
+                space: space(settings, order(settings)),
+                value_size: size(settings, &VALUE_SIZE),
             };
             load(settings, call)?.check().map(Command::Load)
         },
@@ -137,6 +149,10 @@ pub(crate) enum Call {
         value_size: usize,
         /// Whether it is made with JSON over HTTP/1.1.
         is_json: bool,
+    },
+    Txn {
+        space: Space,
+        value_size: usize,
     },
     Range {
         space: Space,
@@ -273,6 +289,10 @@ impl Load {
                 keys: space.keys()?,
                 serializable: *serializable,
                 limit: *limit,
+            },
+            Call::Txn { space, value_size } => Workload::Txn {
+                keys: space.keys()?,
+                values: Values::new(*value_size, space.seed),
             },
             Call::Login { user, wrong } => Workload::Login {
                 user: user.clone(),

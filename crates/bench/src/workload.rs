@@ -1,7 +1,9 @@
 //! The request of each operation of a load.
 
 use bytes::Bytes;
-use tenet_proto::etcdserverpb::{PutRequest, RangeRequest};
+use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use tenet_proto::etcdserverpb::request_op::Request;
+use tenet_proto::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest};
 
 use crate::gateway;
 use crate::key::{Keys, Values};
@@ -18,6 +20,8 @@ pub(crate) enum Workload {
         values: Values,
         is_json: bool,
     },
+    /// Puts a key in a transaction.
+    Txn { keys: Keys, values: Values },
     /// Reads `limit` keys from one key on; if it is 1, only that key.
     Range {
         keys: Keys,
@@ -33,6 +37,7 @@ impl Workload {
     pub(crate) fn path(&self) -> &'static str {
         match self {
             Workload::Put { .. } => "/etcdserverpb.KV/Put",
+            Workload::Txn { .. } => "/etcdserverpb.KV/Txn",
             Workload::Range { .. } => "/etcdserverpb.KV/Range",
             Workload::Login { .. } => login::AUTHENTICATE,
         }
@@ -79,9 +84,41 @@ impl Workload {
                     ..Default::default()
                 })
             }
+            Workload::Txn { keys, values } => wire::frame(&update(
+                keys.key(keys.number(operation)),
+                values.value(operation),
+            )),
             Workload::Login { user, wrong: false } => user.login(),
             Workload::Login { user, wrong: true } => user.wrong_login(operation),
         }
+    }
+}
+
+/// The transaction with which Kubernetes updates an object. Its comparison always holds here, so that
+/// no client has to remember revisions.
+fn update(key: Bytes, value: Bytes) -> TxnRequest {
+    let only = |request| {
+        vec![RequestOp {
+            request: Some(request),
+        }]
+    };
+    TxnRequest {
+        compare: vec![Compare {
+            key: key.clone(),
+            target: CompareTarget::Mod.into(),
+            result: CompareResult::Less.into(),
+            target_union: Some(TargetUnion::ModRevision(i64::MAX)),
+            ..Default::default()
+        }],
+        success: only(Request::RequestPut(PutRequest {
+            key: key.clone(),
+            value,
+            ..Default::default()
+        })),
+        failure: only(Request::RequestRange(RangeRequest {
+            key,
+            ..Default::default()
+        })),
     }
 }
 

@@ -4,9 +4,7 @@
 //! So a server with the feature and one without run at the same time on the same core, where both
 //! have the same changes. Two equal servers show what is left of the noise.
 
-use serde_json::Value;
-
-use super::measure::Bench;
+use super::measure::{Bench, cpu_ratio};
 use super::scenario::Measured;
 use super::server::{Contender, Server};
 use super::users;
@@ -68,9 +66,8 @@ pub(super) fn costs(
         let words = format!("{call} --duration {time} --warm-up 500ms");
         let [with, without] = both.map(|one| load(one, &words));
         let (mut report, without) = (with?.report()?, without?.report()?);
-        let cpu = |report: &Value| report["server_cpu_us_per_answer"].as_f64().unwrap_or(0.0);
         report["findings"]["cpu_added_percent"] =
-            (100.0 * (cpu(&report) / cpu(&without) - 1.0)).into();
+            (100.0 * (cpu_ratio(&report, &without) - 1.0)).into();
         measured.push(Measured { scenario, report });
     }
     Ok(measured)

@@ -156,6 +156,12 @@ impl Drop for Running {
     }
 }
 
+/// The server's CPU time for an operation in one report over that in another.
+pub(super) fn cpu_ratio(one: &Value, other: &Value) -> f64 {
+    let cpu = |report: &Value| report["server_cpu_us_per_answer"].as_f64().unwrap_or(0.0);
+    cpu(one) / cpu(other)
+}
+
 /// What a reader must know about the machine to judge the results.
 pub(super) fn machine(repo: &Repo) -> Value {
     let first_line = |path: &str, field: &str| {

@@ -123,6 +123,7 @@ const fn finding(name: &'static str, pointer: &'static str) -> Figure {
 /// The numbers that are shown for a scenario of the store.
 fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
     Some(match scenario {
+        scenario if scenario.starts_with("at size") => &[P99, P999],
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
         scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
@@ -211,6 +212,7 @@ fn section(raw: &Value) -> String {
     text += &match raw["group"].as_str() {
         Some("costs") => costs_table(raw),
         Some("threads") => threads_table(raw),
+        Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
         _ => servers_table(raw),
     };
     text + "\n"

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::measure::Bench;
+use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{costs, store, threads, users};
+use super::{costs, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -85,6 +85,11 @@ pub(super) const GROUPS: &[Group] = &[
         run: store::many,
     },
     Group {
+        name: "stalls",
+        kinds: &[Kind::Tenet],
+        run: stalls::stalls,
+    },
+    Group {
         name: "users",
         kinds: BOTH,
         run: users::users,
@@ -139,6 +144,10 @@ pub(super) const STEADY: &[(&str, &str)] = &[
         "range --conns 8 --clients 1000 --consistency s",
     ),
     ("get, linearizable, 1 client", "range --conns 1 --clients 1"),
+    (
+        "transaction of Kubernetes, 8 connections x 1,000 clients",
+        "txn --conns 8 --clients 1000",
+    ),
 ];
 
 /// Measures one kind of call at a time, with keys of 8 bytes and values of 256.
@@ -170,12 +179,11 @@ fn json_puts(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Me
     let words = format!(
         "put --conns 100 --clients 100 --key-size 8 --val-size 256 --duration {time} --warm-up 1s"
     );
-    let cpu = |report: &Value| report["server_cpu_us_per_answer"].as_f64().unwrap_or(0.0);
     let mut measured = Vec::new();
     for _ in 0..2 {
         let grpc = bench.run(&server, &words)?;
         let mut json = bench.run(&server, &format!("{words} --gateway"))?;
-        json["findings"]["cpu_over_grpc"] = (cpu(&json) / cpu(&grpc)).into();
+        json["findings"]["cpu_over_grpc"] = cpu_ratio(&json, &grpc).into();
         for (scenario, report) in [
             ("put over gRPC, 100 connections x 100 clients", grpc),
             ("put with JSON, 100 connections x 100 clients", json),
@@ -261,6 +269,10 @@ const WATCHES: &[(&str, &str)] = &[
     (
         "watches of one key, 1,000 on 10 connections, as many puts as can be",
         "watch --watchers 1000 --conns 10 --clients 100 --key-space-size 1",
+    ),
+    (
+        "watches of one key, 2,000 on 10 connections, as many puts as can be",
+        "watch --watchers 2000 --conns 10 --clients 100 --key-space-size 1",
     ),
 ];
 

@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
+use super::measure::Bench;
 use super::watched::Cgroup;
 use crate::Failure;
 use crate::repo::Repo;
@@ -17,8 +18,8 @@ use crate::repo::Repo;
 pub(super) const SERVER_CORE: &str = "0";
 /// The core of the load generator.
 pub(super) const CLIENT_CORE: &str = "1";
-/// How long a server may take to become healthy.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a server may take to become healthy, also one that gets 10 GB from its leader.
+const START_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a server may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -122,6 +123,27 @@ impl Contender {
         Ok(members)
     }
 
+    /// Adds a learner to the cluster of a server, and waits until it has caught up.
+    pub(super) fn add_learner(
+        &self,
+        repo: &Repo,
+        to: &Server,
+        bench: &Bench,
+    ) -> Result<Server, Failure> {
+        let mut place = places(2)?.remove(1);
+        let Place { name, peer, .. } = &place;
+        let add = format!("member add {name} --learner --peer-urls http://127.0.0.1:{peer}");
+        let added = bench.client(to, &add)?;
+        let cluster = added
+            .lines()
+            .find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER="));
+        place.cluster = cluster.unwrap_or_default().replace('"', "");
+        let joining = self.with_flags("--initial-cluster-state=existing");
+        let mut learner = joining.launch(repo, &place, None)?;
+        learner.wait_until_ready(self.kind)?;
+        Ok(learner)
+    }
+
     fn launch(
         &self,
         repo: &Repo,
@@ -221,7 +243,7 @@ fn flags(place: &Place) -> Vec<String> {
         format!("--name={}", place.name),
         "--log-level=error".into(),
         // A million keys exceed the default quota.
-        "--quota-backend-bytes=8589934592".into(),
+        "--quota-backend-bytes=34359738368".into(),
         format!("--listen-client-urls={client}"),
         format!("--advertise-client-urls={client}"),
         format!("--listen-peer-urls={peer}"),

@@ -21,13 +21,13 @@ const FIRST_KEY: &str = "/registry/pods/000000000";
 const SHORT_MIB: u64 = 256;
 
 /// A key space, with the arguments for its keys and values.
-struct Space {
-    keys: u64,
-    words: String,
+pub(super) struct Space {
+    pub(super) keys: u64,
+    pub(super) words: String,
 }
 
 impl Space {
-    fn new(keys: u64, value_bytes: u64) -> Space {
+    pub(super) fn new(keys: u64, value_bytes: u64) -> Space {
         let words = format!(
             "--prefix /registry/pods/ --key-size 24 --key-space-size {keys} --val-size {value_bytes}"
         );
@@ -35,12 +35,35 @@ impl Space {
     }
 
     /// Makes as many puts as there are keys.
-    fn put_all(&self, server: &Server, bench: &Bench, order: &str) -> Result<Value, Failure> {
-        let Space { keys, words } = self;
+    pub(super) fn put_all(
+        &self,
+        server: &Server,
+        bench: &Bench,
+        order: &str,
+    ) -> Result<Value, Failure> {
+        self.put(server, bench, order, self.keys)
+    }
+
+    /// The arguments for its keys alone.
+    pub(super) fn key_words(&self) -> &str {
+        self.words
+            .rsplit_once(" --val-size")
+            .map_or("", |(keys, _)| keys)
+    }
+
+    /// Makes so many puts.
+    pub(super) fn put(
+        &self,
+        server: &Server,
+        bench: &Bench,
+        order: &str,
+        total: u64,
+    ) -> Result<Value, Failure> {
+        let words = &self.words;
         let clients = "--conns 8 --clients 500 --warm-up 0s";
         bench.run(
             server,
-            &format!("put {words} {clients} --order {order} --total {keys}"),
+            &format!("put {words} {clients} --order {order} --total {total}"),
         )
     }
 }
@@ -70,12 +93,7 @@ pub(super) fn store(
         "start after a clean stop, files not in memory",
         start_again(&mut server, bench, End::Stop)?,
     ));
-    let more = format!(
-        "put {} --conns 8 --clients 500 --warm-up 0s --total {}",
-        space.words,
-        space.keys / 20
-    );
-    bench.run(&server, &more)?;
+    space.put(&server, bench, "random", space.keys / 20)?;
     measured.push(found(
         "start after kill -9 under load, files not in memory",
         start_again(&mut server, bench, End::Kill)?,
@@ -195,7 +213,7 @@ fn write_twice(server: &Server, bench: &Bench, space: &Space) -> Result<Value, F
 
 /// Ends the server, drops the page cache, and measures the time from exec to the first correct
 /// response to a linearizable read.
-fn start_again(server: &mut Server, bench: &Bench, how: End) -> Result<Value, Failure> {
+pub(super) fn start_again(server: &mut Server, bench: &Bench, how: End) -> Result<Value, Failure> {
     let read = |server: &Server| -> Result<Value, Failure> {
         let answer = bench.client(server, &format!("get {FIRST_KEY} -w json"))?;
         let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
@@ -254,9 +272,7 @@ fn snapshot(
 /// compaction of everything that was overwritten, and then from its start on.
 fn compaction(server: &Server, bench: &Bench, space: &Space) -> Result<Vec<Measured>, Failure> {
     let before = mixed(server, bench, space)?;
-    let answer = bench.client(server, &format!("get {FIRST_KEY} -w json"))?;
-    let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
-    bench.client(server, &format!("compact {}", answer["header"]["revision"]))?;
+    compact(server, bench)?;
     let [mut puts, gets, ranges] = mixed(server, bench, space)?;
     let rate = |report: &Value| report["throughput_per_s"].as_f64().unwrap_or(0.0);
     puts["findings"]["throughput_kept"] = (rate(&puts) / rate(&before[0])).into();
@@ -273,6 +289,15 @@ fn compaction(server: &Server, bench: &Bench, space: &Space) -> Result<Vec<Measu
         .into())
 }
 
+/// Compacts at the newest revision.
+pub(super) fn compact(server: &Server, bench: &Bench) -> Result<(), Failure> {
+    let answer = bench.client(server, &format!("get {FIRST_KEY} -w json"))?;
+    let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
+    bench
+        .client(server, &format!("compact {}", answer["header"]["revision"]))
+        .map(drop)
+}
+
 /// Runs puts, gets and ranges of 500 keys at the same time, and returns their reports.
 fn mixed(server: &Server, bench: &Bench, space: &Space) -> Result<[Value; 3], Failure> {
     let time = if bench.quick { "1s" } else { "10s" };
@@ -280,10 +305,7 @@ fn mixed(server: &Server, bench: &Bench, space: &Space) -> Result<[Value; 3], Fa
         let words = format!("{words} --warm-up 0s --duration {time}");
         bench.start(server, &words)
     };
-    let keys = space
-        .words
-        .rsplit_once(" --val-size")
-        .map_or("", |(keys, _)| keys);
+    let keys = space.key_words();
     let puts = start(&format!("put {} --conns 4 --clients 100", space.words))?;
     let gets = start(&format!("range {keys} --conns 2 --clients 50 --rate 500"))?;
     let ranges = start(&format!(

@@ -1,0 +1,117 @@
+//! Measures how much the background work of a large store delays puts and gets.
+//!
+//! Both run at a fixed rate, in one window of time after the other until the work is done. The
+//! worst window counts, so that a stall is not hidden by the length of the work.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::measure::Bench;
+use super::scenario::Measured;
+use super::server::{Contender, End, Server};
+use super::store::{Space, compact, start_again};
+use crate::Failure;
+use crate::repo::Repo;
+
+/// What the document says about the group.
+pub(super) const METHOD: &str = "\
+10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
+The snapshot is saved to the member's disk, and the new member shares its disk and its core.
+
+";
+
+/// Work that runs beside the puts and gets.
+type Work<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
+
+/// Runs all scenarios.
+pub(super) fn stalls(
+    repo: &Repo,
+    contender: &Contender,
+    bench: &Bench,
+) -> Result<Vec<Measured>, Failure> {
+    let space = Space::new(bench.keys(10_000_000), 1_000);
+    let mut server = contender.start(repo)?;
+    space.put_all(&server, bench, "sequential")?;
+    space.put(&server, bench, "random", space.keys / 5)?;
+    let window = Duration::from_secs(if bench.quick { 1 } else { 10 });
+    thread::sleep(window);
+    let file = server.data().with_file_name("snapshot.db");
+    let ctl = |words: &str| bench.client(&server, words).map(drop);
+    let works: [(&str, Work<'_>); 5] = [
+        ("nothing", &|| Ok(())),
+        ("a compaction, with a checkpoint of the index", &|| {
+            compact(&server, bench).map(|()| thread::sleep(window * 5 / 2))
+        }),
+        ("rewriting at full speed (`defrag`)", &|| ctl("defrag")),
+        ("a snapshot", &|| {
+            ctl(&format!("snapshot save {}", file.display()))
+        }),
+        ("a member that catches up", &|| {
+            contender.add_learner(repo, &server, bench).map(drop)
+        }),
+    ];
+    let mut measured = Vec::new();
+    for (name, work) in works {
+        let reports = beside(work, || probe(&server, bench, &space, window))?;
+        for (calls, report) in ["puts", "gets"].into_iter().zip(reports) {
+            let scenario = format!("at size: {calls} beside {name}").leak();
+            measured.push(Measured { scenario, report });
+        }
+        let _ = std::fs::remove_file(&file);
+        bench.settle();
+    }
+    measured.push(Measured {
+        scenario: "start after kill -9, files not in memory",
+        report: json!({ "findings": start_again(&mut server, bench, End::Kill)? }),
+    });
+    Ok(measured)
+}
+
+/// Probes until the work is done, and returns the worst reports. Errors are worse than any delay.
+fn beside(
+    work: Work<'_>,
+    probe: impl Fn() -> Result<[Value; 2], Failure>,
+) -> Result<[Value; 2], Failure> {
+    let badness = |report: &Value| {
+        let errors = report["errors"].as_object().map(|errors| errors.len());
+        (errors, report["latency_us"]["p99.9"].as_f64())
+    };
+    thread::scope(|scope| {
+        let begin = Instant::now();
+        let working = scope.spawn(move || work().map(|()| begin.elapsed()));
+        let mut worst = probe()?;
+        while !working.is_finished() {
+            for (worst, next) in worst.iter_mut().zip(probe()?) {
+                if badness(&next) > badness(worst) {
+                    *worst = next;
+                }
+            }
+        }
+        let took = working.join().expect("the work does not panic")?;
+        worst[0]["findings"]["work_s"] = took.as_secs_f64().into();
+        Ok(worst)
+    })
+}
+
+/// Runs puts and gets for one window.
+fn probe(
+    server: &Server,
+    bench: &Bench,
+    space: &Space,
+    window: Duration,
+) -> Result<[Value; 2], Failure> {
+    // With the same seed the gets would find what was just put or read.
+    let seed = std::time::UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .as_secs();
+    let load = format!("--conns 2 --clients 100 --warm-up 0s --duration {window:?} --seed {seed}");
+    let puts = bench.start(server, &format!("put {} --rate 1000 {load}0", space.words))?;
+    let gets = bench.start(
+        server,
+        &format!("range {} --rate 500 {load}1", space.key_words()),
+    )?;
+    Ok([puts.report()?, gets.report()?])
+}
