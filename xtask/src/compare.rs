@@ -9,6 +9,7 @@
 
 mod costs;
 mod measure;
+mod others;
 mod render;
 mod scenario;
 mod server;
@@ -39,8 +40,8 @@ usage: cargo xtask compare [options]
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
-                  cluster-leases, store, short, big-reads, many, users, json, costs or threads;
-                  store and short need root, for memory cgroups and cold files
+                  cluster-leases, store, short, big-reads, many, users, json, costs, threads or
+                  others; store and short need root, for memory cgroups and cold files
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in the groups store, short, big-reads, many and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
@@ -140,11 +141,13 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
 /// Runs all rounds of a group, and returns the new contents of its file.
 fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value, Failure> {
     let bench = Bench::new(&options.bench, options.quick, options.keys);
-    let contenders = [
+    let mut contenders = vec![
         Contender::new(Kind::Tenet, vec![options.tenet.display().to_string()]),
         Contender::new(Kind::Etcd, vec![options.etcd.display().to_string()]),
         bench.floor(),
     ];
+    contenders.extend(others::contenders(repo));
+    contenders.retain(|contender| group.kinds.contains(&contender.kind));
     let kept = kept_before(repo, options, group)?;
     let mut runs = kept
         .as_ref()
@@ -155,9 +158,6 @@ fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value,
     let rounds = before + options.rounds;
     for round in before + 1..=rounds {
         for contender in order_of(round, &contenders) {
-            if !group.kinds.contains(&contender.kind) {
-                continue;
-            }
             say(&format!(
                 "{} round {round} of {rounds}: {}",
                 group.name,

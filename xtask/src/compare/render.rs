@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use serde_json::Value;
 
+use super::others;
 use super::scenario::GROUPS;
 use super::threads::THREADS;
 use crate::repo::Repo;
@@ -110,6 +111,8 @@ const PER_KEY_AGAIN: Figure = finding(
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
+const GENERATOR: Figure = finding("load generator busy, %", "/findings/generator_busy_percent");
+const JIT: Figure = finding("JIT compilers busy, %", "/findings/jit_busy_percent");
 
 /// A number from the report's findings, without scaling.
 const fn finding(name: &'static str, pointer: &'static str) -> Figure {
@@ -213,6 +216,7 @@ fn section(raw: &Value) -> String {
         Some("costs") => costs_table(raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
+        Some("others") => others_table(raw),
         _ => servers_table(raw),
     };
     text + "\n"
@@ -258,6 +262,21 @@ fn threads_table(raw: &Value) -> String {
             "| {scenario} | {} |",
             cells.collect::<Vec<_>>().join(" | ")
         );
+    }
+    text
+}
+
+fn others_table(raw: &Value) -> String {
+    let stores = others::KINDS.map(|kind| kind.name());
+    let (names, rule) = (stores.join(" | "), "---|".repeat(stores.len()));
+    let mut text = others::NOTES.to_owned();
+    let _ = writeln!(text, "\n| scenario | figure | {names} |\n|---|---|{rule}");
+    for (scenario, runs) in by_scenario(raw) {
+        for figure in [THROUGHPUT, CPU, P50, P99, GENERATOR, JIT] {
+            let cells = stores.map(|store| cell(spread_of(&figure, &runs, store)));
+            let cells = cells.join(" | ");
+            let _ = writeln!(text, "| {scenario} | {} | {cells} |", figure.name);
+        }
     }
     text
 }
@@ -313,13 +332,7 @@ fn by_scenario(raw: &Value) -> Vec<(&str, Runs<'_>)> {
 }
 
 fn row(scenario: &str, figure: &Figure, runs: &Runs<'_>) -> String {
-    let spread =
-        |server: &str| {
-            let reports = runs.get(server)?;
-            Spread::of(reports.iter().filter_map(|report| {
-                Some(report.pointer(figure.pointer)?.as_f64()? * figure.scale)
-            }))
-        };
+    let spread = |server: &str| spread_of(figure, runs, server);
     let (tenet, etcd, floor) = (spread("tenet"), spread("etcd"), spread("floor"));
     let ratio = match (&tenet, &etcd) {
         (Some(tenet), Some(etcd)) if etcd.median > 0.0 => {
@@ -334,6 +347,15 @@ fn row(scenario: &str, figure: &Figure, runs: &Runs<'_>) -> String {
         cell(etcd),
         cell(floor)
     )
+}
+
+/// One figure over all runs of a server.
+fn spread_of(figure: &Figure, runs: &Runs<'_>, server: &str) -> Option<Spread> {
+    let numbers = runs
+        .get(server)?
+        .iter()
+        .filter_map(|report| report.pointer(figure.pointer)?.as_f64());
+    Spread::of(numbers.map(|number| number * figure.scale))
 }
 
 /// A row with the share of failed operations, if there are any.
@@ -457,6 +479,21 @@ mod tests {
         let spread = Spread::of([3.0, 1.0, 2.0].into_iter()).unwrap();
         assert_eq!(spread.to_string(), "2.00 (1.00–3.00)");
         assert_eq!(Spread::of([1.0, 2.0].into_iter()).unwrap().median, 1.5);
+    }
+
+    #[test]
+    fn each_store_has_its_column_and_a_dash_without_runs() {
+        let runs = [
+            run("zookeeper", "get", 2_000.0, 0),
+            run("tenet", "get", 1_000.0, 0),
+        ];
+        let text = section(&json!({"group": "others", "runs": runs}));
+        let row = "| get | operations per second | 1000 (1000–1000) | – | 2000 (2000–2000) | – |";
+        assert!(
+            text.contains("| tenet | etcd | zookeeper | nats |"),
+            "{text}"
+        );
+        assert!(text.contains(row), "{text}");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{costs, stalls, store, threads, users};
+use super::{costs, others, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -109,6 +109,11 @@ pub(super) const GROUPS: &[Group] = &[
         kinds: &[Kind::Tenet],
         run: threads::threads,
     },
+    Group {
+        name: "others",
+        kinds: &others::KINDS,
+        run: others::others,
+    },
 ];
 
 /// The scenarios of [`steady`] with the arguments of the load generator. The first ones put the
@@ -204,7 +209,7 @@ fn million(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Meas
     // 50th is enough to measure a page.
     let stride = match contender.kind {
         Kind::Etcd => 50,
-        Kind::Tenet | Kind::Floor => 1,
+        Kind::Tenet | Kind::Floor | Kind::Other(_) => 1,
     };
     let pages = format!("pages {space} --limit 500 --stride {stride}");
 

@@ -30,6 +30,8 @@ pub(super) enum Kind {
     Etcd,
     /// The empty server of the load generator.
     Floor,
+    /// A store with another protocol, by its name. Only the group `others` can start it.
+    Other(&'static str),
 }
 
 impl Kind {
@@ -39,6 +41,7 @@ impl Kind {
             Kind::Tenet => "tenet",
             Kind::Etcd => "etcd",
             Kind::Floor => "floor",
+            Kind::Other(name) => name,
         }
     }
 }
@@ -170,6 +173,7 @@ impl Contender {
                 .args(flags(place))
                 .arg("--data-dir")
                 .arg(folder.join("data")),
+            Kind::Other(name) => unreachable!("{name} is started by interop/others"),
         };
         let child = launch(&mut command, &folder)?;
         Ok(Server {
@@ -262,7 +266,7 @@ impl Server {
         let deadline = Instant::now() + START_TIMEOUT;
         while Instant::now() < deadline {
             let ready = match kind {
-                Kind::Floor => TcpStream::connect(&self.endpoint).is_ok(),
+                Kind::Floor | Kind::Other(_) => TcpStream::connect(&self.endpoint).is_ok(),
                 Kind::Tenet | Kind::Etcd => is_healthy(&self.endpoint),
             };
             if ready {
