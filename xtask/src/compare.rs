@@ -40,10 +40,11 @@ usage: cargo xtask compare [options]
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
-                  cluster-leases, store, short, big-reads, many, users, json, costs, threads or
-                  others; store and short need root, for memory cgroups and cold files
+                  cluster-leases, store, short, big-reads, many, stalls, users, json, costs,
+                  threads or others; store, short, many and stalls need root, for memory cgroups
+                  and cold files, stalls 40 GB of disk, and others Go and Maven
   --rounds N      rounds (5), at least 3 for results that are kept
-  --keys N        number of keys in the groups store, short, big-reads, many and threads
+  --keys N        number of keys in the groups store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";

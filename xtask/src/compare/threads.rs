@@ -36,23 +36,28 @@ pub(super) fn threads(
     contender: &Contender,
     bench: &Bench,
 ) -> Result<Vec<Measured>, Failure> {
-    let server = contender.start(repo)?;
     let time = if bench.quick { "200ms" } else { "2s" };
-    let mut measured = Vec::new();
+    let mut measured = vec![in_cluster(repo, contender, bench, time)?];
+    let members = contender.start_members(repo, 1)?;
+    let server = &members[0];
+    let watch = "watch --watchers 1000 --conns 10 --clients 1000 --key-space-size 1";
+    measured.push(Measured {
+        scenario: "put with its events for 1,000 watchers, 1,000 clients",
+        report: by_thread(
+            &members,
+            bench,
+            &format!("{watch} --duration {time}"),
+            1_000.0,
+        )?,
+    });
     let mut run = |scenario: String, words: String| {
-        let report = by_thread(&server, bench, &words)?;
+        let report = by_thread(&members, bench, &words, 1.0)?;
         let scenario = scenario.leak();
         measured.push(Measured { scenario, report });
         Ok::<(), Failure>(())
     };
-    run(
-        "event, 1,000 watchers of one key".to_owned(),
-        format!(
-            "watch --watchers 1000 --conns 10 --clients 100 --key-space-size 1 --duration {time}"
-        ),
-    )?;
     let leases = format!("lease --leases {}", bench.keys(100_000).min(100_000));
-    bench.run(&server, &format!("{leases} --part grant"))?;
+    bench.run(server, &format!("{leases} --part grant"))?;
     run(
         "lease renewal, 500 streams".to_owned(),
         format!("{leases} --part renew"),
@@ -63,7 +68,7 @@ pub(super) fn threads(
     {
         let space = format!("--key-size 24 --key-space-size {keys} --warm-up 0s");
         let fill = format!("--order sequential --total {keys} --conns 8 --clients 1000");
-        bench.run(&server, &format!("put --val-size 64 {space} {fill}"))?;
+        bench.run(server, &format!("put --val-size 64 {space} {fill}"))?;
         bench.settle();
         for (call, words) in [("put", "put --val-size 256"), ("get", "range")] {
             for (clients_name, clients) in CLIENTS {
@@ -81,13 +86,40 @@ pub(super) fn threads(
     Ok(measured)
 }
 
-/// Runs a measurement, and adds the CPU time of each thread for an operation and the ceiling.
-fn by_thread(server: &Server, bench: &Bench, words: &str) -> Result<Value, Failure> {
-    let before = cpu_ns(server.process_id());
-    let mut report = bench.run(server, words)?;
-    let after = cpu_ns(server.process_id());
-    let operations = report["answers"].as_f64().unwrap_or(0.0);
-    let us = |at: usize| after[at].saturating_sub(before[at]) as f64 / 1e3 / operations;
+fn in_cluster(
+    repo: &Repo,
+    contender: &Contender,
+    bench: &Bench,
+    time: &str,
+) -> Result<Measured, Failure> {
+    let put = "put --key-size 24 --key-space-size 1000 --conns 9 --clients 1000 --warm-up 0s";
+    let members = contender.start_members(repo, 3)?;
+    Ok(Measured {
+        scenario: "put, 1,000 keys, 1,000 clients, the busiest of three members",
+        report: by_thread(&members, bench, &format!("{put} --duration {time}"), 1.0)?,
+    })
+}
+
+/// Runs a measurement, and adds the ceiling and the CPU time of each thread for an operation, which
+/// has so many responses. Of several members the highest counts.
+fn by_thread(
+    members: &[Server],
+    bench: &Bench,
+    words: &str,
+    responses: f64,
+) -> Result<Value, Failure> {
+    let read = || Vec::from_iter(members.iter().map(|member| cpu_ns(member.process_id())));
+    let before = read();
+    let mut report = bench.run_on(members, words)?;
+    let after = read();
+    let operations = report["answers"].as_f64().unwrap_or(0.0) / responses;
+    let us = |at: usize| {
+        let each = after.iter().zip(&before);
+        let ns = each
+            .map(|(after, before)| after[at].saturating_sub(before[at]))
+            .max();
+        ns.unwrap_or(0) as f64 / 1e3 / operations
+    };
     for (at, name) in THREADS.iter().enumerate() {
         report["findings"][name] = us(at).into();
     }
