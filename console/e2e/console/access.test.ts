@@ -1,6 +1,7 @@
 // Log-in, rights, the read-only switch, users and roles.
 
-import { describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { prefixRange } from "../../src/console/api/bytes.ts";
 import { Api, passwordOf } from "./api.ts";
 import { enqueue } from "./data.ts";
 import { allowChanges, audit, logIn, press, see, submit, useWorld } from "./harness.ts";
@@ -76,6 +77,7 @@ describe("with authentication", () => {
     await press(page, "Write");
     expect(await audit(page)).toEqual([]);
     await submit(page, "Grant", { Prefix: "/billing/" });
+    await see(page.getByRole("table", { name: "Roles" }), "keys under /billing/");
     await press(page, "Add a user");
     await page.getByRole("checkbox", { name: "billing" }).check();
     await submit(page, "Save", { Name: "carol", Password: "first", Repeat: "frist" });
@@ -106,6 +108,93 @@ describe("with authentication", () => {
       await page.getByRole("button", { name }).waitFor({ state: "detached" });
     }
     await expect(carol.logIn("carol")).rejects.toThrow("authentication failed");
+  });
+});
+
+describe.each([false, true])("when someone else was quicker, with authentication %s", (auth) => {
+  const world = useWorld({ auth });
+  const rolesOfDave = async () =>
+    (await world.api.call<{ roles?: string[] }>("auth/user/get", { name: "dave" })).roles;
+  const giveDave = (role: string) => world.api.call("auth/user/grant", { user: "dave", role });
+  const permissions = async () =>
+    (await world.api.call<{ perm?: object[] }>("auth/role/get", { role: "logs" })).perm;
+  const permit = (permType: string) =>
+    world.api.call("auth/role/grant", { name: "logs", perm: { permType, ...prefixRange("/logs/") } });
+
+  beforeEach(async () => {
+    await world.api.call("auth/user/add", { name: "dave", password: passwordOf("dave") });
+    await world.api.call("auth/role/add", { name: "logs" });
+  });
+
+  afterEach(() =>
+    Promise.allSettled([
+      world.api.call("auth/user/delete", { name: "dave" }),
+      world.api.call("auth/role/delete", { role: "logs" }),
+    ]),
+  );
+
+  async function open() {
+    const page = await world.open("#/access", auth ? { user: "root" } : {});
+    await allowChanges(page);
+    const row = (name: string) => page.getByRole("row", { name: RegExp(`^${name} `) });
+    return { page, dave: row("dave"), logs: row("logs") };
+  }
+
+  test("the roles of a user are merged, and it is deleted only as it was seen", async () => {
+    const { page, dave } = await open();
+    await press(page, "Edit the user dave");
+    await page.getByRole("checkbox", { name: "logs" }).check();
+    await giveDave("pods");
+    await permit("WRITE");
+    await submit(page, "Save");
+    await see(page, "The user dave now has the role pods. The role logs may now write keys under /logs/.");
+    expect(await rolesOfDave()).toEqual(["pods"]);
+    expect(await page.getByRole("checkbox", { name: "pods" }).isChecked()).toBe(true);
+    await see(dave, "pods");
+    await submit(page, "Save");
+    await see(dave, "logs, pods");
+
+    await press(page, "Delete the user dave");
+    await giveDave("app");
+    await submit(page, "Delete");
+    await see(page, "The user dave now has the roles app, logs, pods.");
+    await see(dave, "app, logs, pods");
+
+    await press(page, "Edit the user dave");
+    await world.api.call("auth/user/delete", { name: "dave" });
+    await submit(page, "Save");
+    await see(page, "The user dave was deleted. Close this");
+  });
+
+  test("a role is changed only with the permissions and users that were seen", async () => {
+    const { page, dave, logs } = await open();
+    await press(page, "Grant to logs");
+    await permit("WRITE");
+    await submit(page, "Grant", { Prefix: "/logs/" });
+    await see(page, "The role logs may now write keys under /logs/.");
+    expect(await permissions()).toMatchObject([{ permType: "WRITE" }]);
+    await see(logs, "write keys");
+    await submit(page, "Grant");
+    await see(logs, "read keys");
+
+    await press(page, "Revoke keys under /logs/ from logs");
+    await permit("READWRITE");
+    await submit(page, "Revoke");
+    await see(page, "The role logs may now read and write");
+    await see(logs, "read and write keys");
+
+    await press(page, "Delete the role logs");
+    await see(page, "No user has this role");
+    await giveDave("logs");
+    await submit(page, "Delete");
+    await see(page, "The role logs is now held by dave.");
+    await see(dave, "logs");
+
+    // A change that does not concern this role is no conflict.
+    await press(page, "Delete the role logs");
+    await giveDave("pods");
+    await submit(page, "Delete");
+    await expect.poll(rolesOfDave).toEqual(["pods"]);
   });
 });
 

@@ -4,9 +4,17 @@
   import { parse, prefixEnd, toWire } from "../api/bytes.ts";
   import { call } from "../api/client.ts";
   import Form from "../ui/Form.svelte";
+  import { checkRole } from "./conflict.ts";
+  import type { Directory } from "./directory.ts";
   import { describeActions, describeKeys, toGrant, type Permission } from "./rights.ts";
 
-  let { role, open = $bindable(), changed }: { role: string; open: boolean; changed: () => void } = $props();
+  interface Props {
+    role: string;
+    seen: Directory;
+    open: boolean;
+    changed: () => void;
+  }
+  let { role, seen, open = $bindable(), changed }: Props = $props();
 
   const TYPES = [
     { value: "READ", text: "Read" },
@@ -25,12 +33,13 @@
   async function grant() {
     if (scope === "Range" && to && end <= parse(from))
       throw new Error("The range is empty. Give an end that sorts after its first key.");
-    await call("auth/role/grant", { name: role, perm });
-    changed();
+    const request = { name: role, perm };
+    await checkRole(role, seen);
+    await call("auth/role/grant", request);
   }
 </script>
 
-<Form title="Grant to {role}" action="Grant" bind:open submit={grant}>
+<Form title="Grant to {role}" action="Grant" bind:open submit={() => grant().finally(changed)}>
   <div class="row apart">
     <Choice label="Actions" options={TYPES} value={permType} choose={(value) => (permType = value)} />
     <Choice label="Scope" options={SCOPES} value={scope} choose={(value) => (scope = value)} />

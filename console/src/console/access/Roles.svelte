@@ -7,6 +7,7 @@
   import Change from "../ui/Change.svelte";
   import Form from "../ui/Form.svelte";
   import Table from "../ui/Table.svelte";
+  import { checkRole, holdersOf } from "./conflict.ts";
   import type { Directory } from "./directory.ts";
   import GrantForm from "./GrantForm.svelte";
   import { describeActions, describeKeys, ROOT, type Grant } from "./rights.ts";
@@ -17,13 +18,12 @@
   let role = $state("");
 
   async function takeAway(name: string, action: string, what: string, change: () => Promise<unknown>) {
-    const holders = users.filter(({ roles }) => roles.includes(name)).map((user) => user.name);
-    const text = holders.length
-      ? `This takes effect at once for ${holders.join(", ")}.`
-      : "No user has this role.";
+    const seen = { users, roles };
+    const holders = holdersOf(name, seen);
+    const text = holders ? `This takes effect at once for ${holders}.` : "No user has this role.";
     await confirmed(
       { title: `${action} ${what}?`, text, action, danger: true },
-      change,
+      () => checkRole(name, seen).then(change),
       "The roles were changed.",
     );
     changed();
@@ -88,7 +88,7 @@
 >
   <label class="labelled">Name <input class="field" required bind:value={role} /></label>
 </Form>
-<GrantForm {role} bind:open={isGranting} {changed} />
+<GrantForm {role} seen={{ users, roles }} bind:open={isGranting} {changed} />
 
 <style>
   .grant {

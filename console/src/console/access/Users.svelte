@@ -8,7 +8,8 @@
   import Change from "../ui/Change.svelte";
   import Form from "../ui/Form.svelte";
   import Table from "../ui/Table.svelte";
-  import type { Directory } from "./directory.ts";
+  import { conflict, differences, grantsOfRole, rolesOfUser } from "./conflict.ts";
+  import { readDirectory, type Directory } from "./directory.ts";
   import { ROOT } from "./rights.ts";
 
   let { users, roles, changed }: Directory & { changed: () => void } = $props();
@@ -30,11 +31,29 @@
     open = true;
   }
 
-  // Only what was changed in the form is sent, so what someone else has changed meanwhile stays. Each
-  // step that succeeded is noted, so that the form can be sent again after an error.
+  /** Throws if the user, or a role that it is to get, has changed, and merges that into the form. */
+  async function checkDraft() {
+    const checked = draft;
+    const { isNew, name, had, wanted } = checked;
+    const added = wanted.filter((role) => !had.includes(role));
+    const seen = { users: [{ name, roles: had }], roles };
+    const now = await readDirectory();
+    const found = differences(seen, now, [...(isNew ? [] : [rolesOfUser(name)]), ...added.map(grantsOfRole)]);
+    if (!found) return;
+    const theirs = isNew ? [] : now.users.find((user) => user.name === name)?.roles;
+    if (!theirs) throw conflict(found, "Close this form, and add the user again if it is needed.");
+    checked.had = theirs;
+    checked.wanted = now.roles
+      .map((role) => role.name)
+      .filter((role) => (had.includes(role) === wanted.includes(role) ? theirs : wanted).includes(role));
+    throw conflict(found, "Both changes are merged above: check the roles, and save again.");
+  }
+
+  // Each step that succeeded is noted, so that the form can be sent again after an error.
   async function save() {
     const { isNew, name, password, had, wanted } = draft;
     if (password !== draft.repeated) throw new Error("The passwords differ. Type both again.");
+    await checkDraft();
     if (isNew) await call("auth/user/add", { name, password, options: { no_password: !password } });
     draft.isNew = false;
     for (const role of wanted.filter((role) => !had.includes(role))) {
@@ -57,7 +76,13 @@
       action: "Delete",
       danger: true,
     };
-    await confirmed(question, () => call("auth/user/delete", { name }), `The user ${name} was deleted.`);
+    const seen = { users, roles };
+    const deleteAsSeen = async () => {
+      const found = differences(seen, await readDirectory(), [rolesOfUser(name)]);
+      if (found) throw conflict(found);
+      await call("auth/user/delete", { name });
+    };
+    await confirmed(question, deleteAsSeen, `The user ${name} was deleted.`);
     changed();
   }
 </script>

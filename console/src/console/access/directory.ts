@@ -9,7 +9,7 @@ export interface Directory {
   roles: { name: string; grants: Grant[] }[];
 }
 
-export async function readDirectory(signal: AbortSignal): Promise<Directory> {
+export async function readDirectory(signal?: AbortSignal): Promise<Directory> {
   const get = (path: string, request = {}) =>
     call<{ users?: string[]; roles?: string[]; perm?: Permission[] }>(`auth/${path}`, request, signal);
   const readUser = async (name: string) => ({ name, roles: (await get("user/get", { name })).roles ?? [] });
