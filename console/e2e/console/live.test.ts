@@ -41,7 +41,7 @@ describe.each([false, true])("with authentication %s", (auth) => {
     await see(page, "Paused");
   });
 
-  test("a lease counts down, lists its keys, and is revoked with them", async () => {
+  test("a lease counts down, lists its keys, and is revoked only with those that were seen", async () => {
     // An id that a float cannot hold.
     const id = "9007199254740993";
     await world.api.call("lease/grant", { ID: id, TTL: 900 });
@@ -58,6 +58,11 @@ describe.each([false, true])("with authentication %s", (auth) => {
     await allowChanges(page);
     await press(page, "Revoke…");
     await see(page, "deletes its 2 keys");
+    await world.api.put(`${base}/leased/c`, "", id);
+    await submit(page, "Revoke");
+    await see(page.getByRole("alert"), `${base}/leased/c was attached`);
+    await see(lease, "3 keys");
+    await press(page, "Revoke…");
     await submit(page, "Revoke");
     await see(lease, "has expired, was revoked");
     expect(await world.api.get(`${base}/leased/a`)).toBeUndefined();

@@ -1,7 +1,6 @@
 <!-- One lease: its countdown, all its keys, and the button that revokes it. -->
 <script lang="ts">
   import { show } from "../api/bytes.ts";
-  import { call } from "../api/client.ts";
   import { POLL_MS } from "../limits.ts";
   import { confirmed } from "../shell/dialogs.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
@@ -12,23 +11,23 @@
   import Problem from "../ui/Problem.svelte";
   import VirtualList from "../ui/VirtualList.svelte";
   import Countdown from "./Countdown.svelte";
-  import { parseId, readLease } from "./leases.ts";
+  import { parseId, readLease, revokeLease } from "./leases.ts";
 
   let { hex }: { hex: string } = $props();
   const lease = resource(async (signal) => readLease(parseId(hex), signal), { everyMs: POLL_MS });
   const keys = $derived(lease.value?.keys);
 
   async function revoke() {
-    const ID = parseId(hex);
+    const [id, seen] = [parseId(hex), keys ?? []];
     const question = {
       title: `Revoke lease ${hex}?`,
-      text: `This deletes its ${plural(keys?.length, "key")} at once. Its client loses the locks and elections that it holds with it.`,
+      text: `This deletes its ${plural(seen.length, "key")} at once. Its client loses the locks and elections that it holds with it.`,
       action: "Revoke",
       danger: true,
       command: etcdctl(`lease revoke ${hex}`),
     };
-    if (await confirmed(question, () => call("lease/revoke", { ID }), "The lease was revoked."))
-      lease.reload();
+    await confirmed(question, () => revokeLease(id, seen), "The lease was revoked.");
+    lease.reload();
   }
 </script>
 

@@ -1,6 +1,6 @@
 // Reads leases, as far as the rights of the user go.
 
-import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
+import { fromWire, show, toWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import { isDenied } from "../api/errors.ts";
 import type { RangeResponse } from "../api/messages.ts";
@@ -35,7 +35,7 @@ export async function listLeases(signal: AbortSignal): Promise<{ ids: string[]; 
   return { ids: [...ids].sort(), isComplete: false };
 }
 
-export async function readLease(id: string, signal: AbortSignal, withKeys = true): Promise<Lease> {
+export async function readLease(id: string, signal?: AbortSignal, withKeys = true): Promise<Lease> {
   type Response = { TTL?: string; grantedTTL?: string; keys?: string[] };
   const asked = performance.now();
   try {
@@ -54,6 +54,20 @@ export async function readLease(id: string, signal: AbortSignal, withKeys = true
     if (withKeys && isDenied(error)) return readLease(id, signal, false);
     throw error;
   }
+}
+
+/** Revokes a lease unless it has a key that was not seen. The API has no compare, so it is read first. */
+export async function revokeLease(id: string, seen: Bytes[]) {
+  const known = new Set(seen);
+  const { keys } = await readLease(id);
+  const added = keys?.find((key) => !known.has(key));
+  if (!keys || added) {
+    const what = added ? show(added) : "a key that you may not read";
+    throw new Error(
+      `Not revoked: ${what} was attached meanwhile. Look at the keys of the lease again first.`,
+    );
+  }
+  await call("lease/revoke", { ID: id });
 }
 
 /** The reverse of `hexId`. */
