@@ -114,6 +114,23 @@ describe.each([false, true])("with authentication %s", (auth) => {
     const restored = (await keysUnder(world.api, prefix)).slice(1);
     expect(new Set(restored.map(({ mod_revision }) => mod_revision)).size).toBe(1);
   });
+
+  test("a restore of more keys than --max-txn-ops notices a deletion since its preview", async () => {
+    const prefix = newPrefix();
+    await putMany(world.api, 200, (index) => `${prefix}${index}`);
+    const from = await world.api.put(`${prefix}same`, "");
+    await putMany(world.api, 200, (index) => `${prefix}${199 - index}`);
+    const page = await open(`#/changes?prefix=${prefix}&from=${from}`);
+    await press(page, "Undo these changes");
+    await see(page, "Overwrite 200 keys");
+    await deleteAll(world.api, `${prefix}77`);
+    await submit(page, "Restore");
+    await see(page, "Nothing was restored");
+    await see(page, "Bring back 1 key");
+    expect(await world.api.get(`${prefix}77`)).toBeUndefined();
+    await submit(page, "Restore");
+    await see(page, "Restored 200 keys");
+  });
 });
 
 describe("at the limits", () => {

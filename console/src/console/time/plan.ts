@@ -51,19 +51,25 @@ export function checkFits(keys: number, bytes: number, limits: Limits) {
 
 /**
  * Runs all steps or none. With more steps than conditions are allowed, a condition covers a range of
- * keys: it fails for any put in the range, but does not notice a deletion.
+ * keys: it fails for any put in the range, but not for a deletion, so each key is also checked just
+ * before.
  */
 export async function run({ steps, revision }: Plan, limits: Limits): Promise<TxnResponse> {
   checkFits(steps.length, 0, limits);
   if (steps.length <= limits.txnOpsMax) {
     return call("kv/txn", {
-      compare: steps.map(({ key, seen }) => isAt(key, seen)),
+      compare: steps.map(isAsSeen),
       success: steps.map(operation),
     });
   }
   const groups = chunks(steps, groupLength(limits));
   const spans = groups.map((group) => ({ key: group[0]!.key, end: `${group.at(-1)!.key}\0` }));
   await checkGuarded(spans);
+  const checks = chunks(steps.map(isAsSeen), limits.txnOpsMax).map((compare) =>
+    call<TxnResponse>("kv/txn", { compare }),
+  );
+  const failed = (await Promise.all(checks)).find(({ succeeded }) => !succeeded);
+  if (failed) return failed;
   return call("kv/txn", {
     compare: spans.map((span) => isNotAfter(span, revision)),
     success: groups.map((group) => ({ request_txn: { success: group.map(operation) } })),
@@ -79,6 +85,8 @@ async function checkGuarded(spans: Span[]) {
     `These keys lie among ${count(keys)} others, and guarding them would hold up all writes. Choose a longer prefix.`,
   );
 }
+
+const isAsSeen = ({ key, seen }: Step) => isAt(key, seen);
 
 function operation({ key, value }: Step) {
   if (value === null) return { request_delete_range: { key: toWire(key) } };
