@@ -45,8 +45,6 @@ export async function seeDifference(page: Page, removed: string, added: string) 
 
 export async function retype(page: Page, text: string) {
   await editor(page, "New value").press("ControlOrMeta+a");
-  // Typing over coloured text makes Chromium try an inline style, which the content policy blocks.
-  await page.keyboard.press("Backspace");
   await page.keyboard.insertText(text);
 }
 

@@ -35,6 +35,7 @@ export function createEditor(
     lineNumbers(),
     highlightSpecialChars(),
     history(),
+    readonly ? [] : typingOver,
     keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
     EditorView.lineWrapping,
     EditorState.readOnly.of(readonly),
@@ -54,6 +55,21 @@ export function createEditor(
         }),
   ];
   return new EditorView({ doc, extensions, root, parent: root });
+}
+
+// When Chromium replaces a selection itself, it keeps the colour in an inline style, which the content
+// policy blocks and reports.
+const typingOver = EditorView.domEventHandlers({
+  beforeinput: ({ inputType, data }, view) =>
+    inputType === "insertText" && data !== null && replaceSelection(view, data),
+  compositionstart: (_, view) => void replaceSelection(view, ""),
+});
+
+/** Returns whether any text was selected. */
+function replaceSelection(view: EditorView, text: string): boolean {
+  if (view.state.selection.main.empty) return false;
+  view.dispatch(view.state.replaceSelection(text), { userEvent: "input.type", scrollIntoView: true });
+  return true;
 }
 
 function mergeButton(type: "accept" | "reject", action: (event: MouseEvent) => void): HTMLElement {
