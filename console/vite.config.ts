@@ -26,7 +26,18 @@ export default defineConfig({
     target: "es2022",
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
-    rolldownOptions: { input: ["index.html", "console.html"] },
+    rolldownOptions: {
+      input: ["index.html", "console.html"],
+      // By default each module that two pages share is a file of its own: 40 requests for the first screen.
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: "shared", test: /node_modules.svelte|src.design.(?!console)/, tags: ["$initial"] },
+            { name: "shell", test: /console.src.console.(?!main)|src.design.console/, tags: ["$initial"] },
+          ],
+        },
+      },
+    },
   },
   server: { proxy: { "/lab/api": server, "/v3": { target: server, ws: true } } },
 });

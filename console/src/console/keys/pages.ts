@@ -1,6 +1,7 @@
 // The pages for looking at keys.
 
 import type { Page } from "../shell/pages.ts";
+import Keys from "./Keys.svelte";
 
 export const pages: Page[] = [
   {
@@ -10,7 +11,8 @@ export const pages: Page[] = [
     order: 10,
     letter: "k",
     icon: "tree",
-    load: () => import("./Keys.svelte"),
+    // The start page comes with the shell, which saves a round trip.
+    load: () => ({ default: Keys }),
   },
   {
     name: "search",

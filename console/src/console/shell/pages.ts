@@ -14,7 +14,7 @@ export interface Page {
   letter: string;
   icon: IconName;
   rootOnly?: boolean;
-  load: () => Promise<{ default: Component }>;
+  load: () => { default: Component } | Promise<{ default: Component }>;
 }
 
 const lists = import.meta.glob<Page[]>(["../*/pages.ts", "!../shell/*"], { eager: true, import: "pages" });
