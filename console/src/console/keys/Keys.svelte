@@ -3,14 +3,12 @@
   import { untrack } from "svelte";
   import Icon from "../../design/Icon.svelte";
   import { parse, shellWord, show } from "../api/bytes.ts";
-  import { call } from "../api/client.ts";
-  import type { Status } from "../api/messages.ts";
-  import { POLL_MS } from "../limits.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { mayChange } from "../shell/dialogs.svelte.ts";
   import { resource, type Resource } from "../shell/resource.svelte.ts";
   import { href, route } from "../shell/router.svelte.ts";
   import { etcdctl, session } from "../shell/session.svelte.ts";
+  import { useStatus } from "../shell/status.ts";
   import Moment from "../time/Moment.svelte";
   import Change from "../ui/Change.svelte";
   import Empty from "../ui/Empty.svelte";
@@ -40,10 +38,8 @@
     ),
   );
   const tree = $derived(loaded.value);
-  const status = resource((signal) => call<Status>("maintenance/status", {}, signal), { everyMs: POLL_MS });
-  const newer = $derived(
-    tree && status.value ? BigInt(status.value.header.revision) - BigInt(tree.source.revision) : 0n,
-  );
+  const status = useStatus();
+  const newer = $derived(tree ? BigInt(status().header.revision) - BigInt(tree.source.revision) : 0n);
 
   $effect(() => {
     const isOutdated = tree?.rows === 0 || String(tree?.error).includes("compacted");

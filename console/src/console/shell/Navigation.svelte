@@ -17,7 +17,9 @@
     })),
   );
 
-  const reveal = (link: Element) => link.scrollIntoView({ block: "nearest", inline: "center" });
+  // Scrolling forces a layout, which must not hold up the first calls of the page.
+  const reveal = (link: Element) =>
+    void requestAnimationFrame(() => link.scrollIntoView({ block: "nearest", inline: "center" }));
 </script>
 
 <nav aria-label="Pages">

@@ -13,12 +13,14 @@
   import { href, route } from "./router.svelte.ts";
   import { session } from "./session.svelte.ts";
   import { settings, THEMES } from "./settings.svelte.ts";
+  import { provideStatus } from "./status.ts";
 
   let { status, isReachable }: { status: Status; isReachable: boolean } = $props();
   let palette = $state(false);
   let help = $state(false);
   let main: HTMLElement;
 
+  provideStatus(() => status);
   useCommands(() => [
     {
       title: session.writable ? "Make read-only" : "Allow changes",

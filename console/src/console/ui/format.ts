@@ -1,13 +1,15 @@
 // Numbers, sizes, times and ids as people read them. A 64-bit number may come as a string.
+//
+// Intl is not used: loading its locale data would delay the first screen.
 
 type Numeric = number | bigint | string;
 
-const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
-const time = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 
-export const count = (number: Numeric = 0) =>
-  grouped.format(typeof number === "string" ? BigInt(number) : number);
+export function count(number: Numeric = 0): string {
+  const rounded = typeof number === "number" ? Number(number.toFixed(1)) : BigInt(number);
+  return String(rounded).replace(/\B(?=(\d{3})+\b)/g, ",");
+}
 
 export function plural(number: Numeric | undefined, one: string, many = `${one}s`): string {
   return `${count(number)} ${Number(number) === 1 ? one : many}`;
@@ -31,7 +33,7 @@ export function duration(ms: number): string {
 export const micros = (us?: string) => (us ? duration(Number(us) / 1000) : "–");
 
 /** The local time of day. */
-export const clock = (unixMs: number) => time.format(unixMs);
+export const clock = (unixMs: number) => new Date(unixMs).toTimeString().slice(0, 8);
 
 /** The id of a member or lease, as etcdctl takes it. */
 export const hexId = (id: Numeric) => BigInt(id).toString(16);
