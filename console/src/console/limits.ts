@@ -44,6 +44,8 @@ export const PROBE_MS = 15_000;
 
 /** The children of a branch that are read at once. */
 export const PAGE_CHILDREN = 256;
+/** The rows above and below those in view that are read before they are needed. */
+export const READ_AHEAD_ROWS = 128;
 /** The pages that a branch keeps; the one that was read first is evicted. */
 export const BRANCH_PAGES_MAX = 32;
 /** The pages whose bytes are measured at the same time. Each takes one of six connections. */

@@ -1,9 +1,9 @@
-// The tree of keys as numbered rows. Only the rows in view are read, so its size does not matter.
+// The tree of keys as numbered rows. Only the rows near the view are read, so its size does not matter.
 
 import type { Bytes } from "../api/bytes.ts";
 import { isAbort } from "../api/errors.ts";
 import { Branch, pageOf, type Place, type Source } from "./branch.ts";
-import { LONE_LEVELS_MAX, MEASURES_MAX } from "../limits.ts";
+import { LONE_LEVELS_MAX, MEASURES_MAX, READ_AHEAD_ROWS } from "../limits.ts";
 
 export class Tree {
   readonly source: Source;
@@ -104,6 +104,11 @@ export class Tree {
       const child = branch.child(index);
       if (!child) this.#read(branch, pageOf(index));
       else if (!child.bytes) this.#measure(branch, pageOf(index));
+    }
+    for (const row of [last + READ_AHEAD_ROWS, this.#inView.first - READ_AHEAD_ROWS]) {
+      if (row < 0 || row >= this.#root.rows) continue;
+      const { branch, index } = this.#root.locate(row);
+      if (!branch.child(index)) this.#read(branch, pageOf(index));
     }
   }
 
