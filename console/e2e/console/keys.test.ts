@@ -3,18 +3,20 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { prefixRange } from "../../src/console/api/bytes.ts";
+import { PAGE_CHILDREN } from "../../src/console/limits.ts";
 import { count } from "../../src/console/ui/format.ts";
 import { base64, passwordOf } from "./api.ts";
 import { editor, item, keysUnder, options, putMany, retype, seeRows, useWriter } from "./browsing.ts";
 import { BULK_KEYS, bulkKey } from "./data.ts";
 import { audit, press, see, submit, useWorld } from "./harness.ts";
 
-describe("looking", () => {
-  const world = useWorld();
+describe.each([false, true])("looking, with authentication %s", (auth) => {
+  const world = useWorld({ auth });
+  const as = auth ? { user: "root" } : {};
   const nameOf = (index: number) => bulkKey(index).slice("/bulk/".length);
 
   test("branches have keys and bytes, and open by mouse and keyboard", async () => {
-    const page = await world.open("#/keys");
+    const page = await world.open("#/keys", as);
     await see(item(page, "bulk/"), `${count(BULK_KEYS)} keys`);
     await see(item(page, "bulk/"), /\d [KM]iB/);
     await item(page, "bulk/").click();
@@ -30,7 +32,7 @@ describe("looking", () => {
 
   test("any row of a flat list is reached by a link, by End and by the scroll bar", async () => {
     const deep = Math.floor(BULK_KEYS * 0.7) + 3;
-    const page = await world.open(`#/keys?prefix=/bulk/&flat=1&key=${bulkKey(deep)}`);
+    const page = await world.open(`#/keys?prefix=/bulk/&flat=1&key=${bulkKey(deep)}`, as);
     expect(await item(page, nameOf(deep)).getAttribute("aria-posinset")).toBe(String(deep + 1));
     await page.getByRole("tree").press("End");
     await item(page, nameOf(BULK_KEYS - 1)).waitFor();
@@ -43,7 +45,7 @@ describe("looking", () => {
   });
 
   test("values are shown as what they are, and can be copied and downloaded", async () => {
-    const page = await world.open("#/keys", { permissions: ["clipboard-read", "clipboard-write"] });
+    const page = await world.open("#/keys", { ...as, permissions: ["clipboard-read", "clipboard-write"] });
     for (const [key, kind, text] of [
       ["/app/config.json", "JSON", '"pool": 40'],
       ["/app/routes.yaml", "YAML", "service: cart"],
@@ -61,13 +63,15 @@ describe("looking", () => {
     await press(page, "Copy the value");
     await expect.poll(copied).toContain("0001 02fe ff");
     await press(page, "Copy the command");
-    await expect.poll(copied).toBe(`etcdctl --endpoints=${world.api.url} get /app/seed`);
+    await expect
+      .poll(copied)
+      .toBe(`etcdctl --endpoints=${world.api.url}${auth ? " --user=root" : ""} get /app/seed`);
     const [file] = await Promise.all([page.waitForEvent("download"), press(page, "Download the value")]);
     expect([...readFileSync(await file.path())]).toEqual([0, 1, 2, 0xfe, 0xff]);
   });
 
   test("a search finds keys, values and regular expressions, and explains a bad one", async () => {
-    const page = await world.open(`#/search?prefix=/bulk/&q=VALUE ${BULK_KEYS - 1}`);
+    const page = await world.open(`#/search?prefix=/bulk/&q=VALUE ${BULK_KEYS - 1}`, as);
     await see(page, `1 match in ${count(BULK_KEYS)} keys`);
     await options(page, "Matches").click();
     await see(editor(page, "Value"), `value ${BULK_KEYS - 1}`);
@@ -80,6 +84,34 @@ describe("looking", () => {
     await page.getByLabel("Pattern").fill("(");
     await page.keyboard.press("Enter");
     await see(page.getByRole("alert"), "unclosed group");
+  });
+});
+
+describe("loading", () => {
+  const world = useWorld();
+
+  test("the first screen needs few files, all of which the document names", async () => {
+    const page = await world.open("#/keys");
+    await item(page, "bulk/").waitFor();
+    const html = await (await page.reload())!.text();
+    await item(page, "bulk/").waitFor();
+    const loaded = await page.evaluate(() =>
+      performance.getEntriesByType("resource").map(({ name }) => name),
+    );
+    const files = loaded.flatMap((url) => url.match(/assets\/.*/) ?? []);
+    expect(files.filter((file) => !html.includes(file))).toEqual([]);
+    expect(files.length).toBeGreaterThan(0);
+    expect(files.length).toBeLessThan(8);
+  });
+
+  test("the next rows are read before they scroll into view", async () => {
+    const page = await world.open("#/keys?prefix=/bulk/&flat=1");
+    await page.locator(`[aria-setsize="${BULK_KEYS}"]`).first().waitFor();
+    const { height } = (await page.getByRole("treeitem").first().boundingBox())!;
+    await Promise.all([
+      page.waitForRequest((request) => request.postDataJSON()?.skip === PAGE_CHILDREN),
+      page.getByRole("tree").evaluate((list, top) => (list.scrollTop = top), (PAGE_CHILDREN - 80) * height),
+    ]);
   });
 });
 
@@ -175,11 +207,28 @@ describe.each([false, true])("writing, with authentication %s", (auth) => {
     await world.api.put(key, json(5, 3), lease);
     await submit(page, "Save");
     await see(page, "collide in 1 place");
-    await press(page, "Take theirs");
+    await editor(page, "New value").focus();
+    for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
     await submit(page, "Save");
     await see(page, "Version 5");
     expect(await world.api.get(key)).toBe(json(5, 3));
     await world.api.call("lease/revoke", { ID: lease });
+  });
+
+  test("coloured text is typed over, also with an input method, within the content policy", async () => {
+    const key = `${newPrefix()}config`;
+    await world.api.put(key, '{"a":111,"b":222}');
+    const page = await open(`#/keys?key=${key}`);
+    await press(page, "Edit");
+    await editor(page, "New value").press("ControlOrMeta+a");
+    await page.keyboard.type("[34]");
+    await expect.poll(() => editor(page, "New value").innerText()).toBe("[34]");
+    await page.keyboard.press("ControlOrMeta+a");
+    const devtools = await page.context().newCDPSession(page);
+    await devtools.send("Input.imeSetComposition", { text: "5", selectionStart: 1, selectionEnd: 1 });
+    await page.keyboard.insertText("56");
+    await submit(page, "Save");
+    await expect.poll(() => world.api.get(key)).toBe("56");
   });
 
   test("a search pauses after a batch, can be stopped, and goes on at its revision", async () => {
