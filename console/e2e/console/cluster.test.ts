@@ -1,15 +1,15 @@
-// Members, health, maintenance and activity. What stops or changes members has a cluster of its own.
+// Members, health, maintenance and activity. What stops members or compacts has a cluster of its own.
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Status } from "../../src/console/api/messages.ts";
 import type { Listed } from "../../src/console/cluster/overview.ts";
 import { TENET } from "../browser.ts";
-import { base64, eventually, type Api } from "./api.ts";
-import { freeUrl } from "./cluster.ts";
-import { BULK_KEYS } from "./data.ts";
+import { Api, base64, eventually } from "./api.ts";
+import { Cluster, freeUrl } from "./cluster.ts";
+import { BULK_KEYS, bulkKey } from "./data.ts";
 import { allowChanges, audit, press, see, submit, useWorld } from "./harness.ts";
 
 const rowOf = (page: Page, name: string) => page.getByRole("row", { name: RegExp(`^${name} `) });
@@ -20,6 +20,13 @@ async function leaderOf(api: Api) {
   const { leader } = await api.call<Status>("maintenance/status");
   return (await members(api)).find(({ ID }) => ID === leader)?.name;
 }
+
+/** Returns the shared cluster to its three members, if a test has failed halfway. */
+const removeAdded = (api: Api) =>
+  eventually(async () => {
+    for (const { ID, name = "" } of await members(api))
+      if (!/^m[123]$/.test(name)) await api.call("cluster/member/remove", { ID });
+  });
 
 /** Repeats a change until it is done: members refuse changes in the first seconds of a connection. */
 function insist(page: Page, change: () => Promise<void>, done: string) {
@@ -35,12 +42,22 @@ function insist(page: Page, change: () => Promise<void>, done: string) {
   });
 }
 
+/** A cluster, and pages that may change everything in it. */
+function useOperator(options: NonNullable<Parameters<typeof useWorld>[0]>) {
+  const world = useWorld(options);
+  async function open(hash: string) {
+    const page = await world.open(hash, options.auth ? { user: "root" } : {});
+    await allowChanges(page);
+    return page;
+  }
+  return { world, open };
+}
+
 describe.each([false, true])("with authentication %s", (auth) => {
-  const world = useWorld({ auth });
-  const as = auth ? { user: "root" } : {};
+  const { world, open } = useOperator({ auth });
 
   test("each member has its role, lag, version and latencies", async () => {
-    const page = await world.open("#/members", as);
+    const page = await open("#/members");
     await see(page, "One member may fail");
     await see(rowOf(page, (await leaderOf(world.api))!), /^leader$/);
     await eventually(async () => {
@@ -54,7 +71,7 @@ describe.each([false, true])("with authentication %s", (auth) => {
   });
 
   test("the largest and the busiest prefixes are listed", async () => {
-    const page = await world.open("#/activity?depth=1", as);
+    const page = await open("#/activity?depth=1");
     await see(
       page.getByRole("table", { name: "Largest" }).getByRole("row", { name: "/bulk/" }),
       BULK_KEYS.toLocaleString("en"),
@@ -66,16 +83,59 @@ describe.each([false, true])("with authentication %s", (auth) => {
       );
     });
   });
+
+  test("the leader is moved, also from the console of a follower", async () => {
+    const page = await open("#/members");
+    for (const name of [(await leaderOf(world.api)) === "m2" ? "m3" : "m2", "m1"]) {
+      await press(page, `Make leader: ${name}`);
+      await submit(page, "Move the leader");
+      await see(rowOf(page, name), /^leader$/);
+      await expect.poll(() => leaderOf(world.api)).toBe(name);
+    }
+  });
+
+  test("a member is added, started with the line shown, promoted and removed", async () => {
+    const added = new Cluster();
+    onTestFinished(() => removeAdded(world.api).finally(() => added.end()));
+    const page = await open("#/members");
+    await press(page, "Add a member");
+    const fields = { Name: "m4", "Peer URL": await freeUrl(), "Client URL": await freeUrl() };
+    await submit(page, "Add as learner", { ...fields, Name: "m2" });
+    await see(page, "There is a member m2 already");
+    await insist(page, () => submit(page, "Add as learner", fields), "Now start m4");
+    const line = await page.getByRole("dialog").locator("code").innerText();
+    await press(page, "Close");
+    await page.getByRole("button", { name: /^Promote/ }).click();
+    await see(page, /cannot be promoted.\s+It does not answer/);
+
+    added.add("m4", fields["Client URL"], line.replaceAll("'", "").match(/--\S+/g)!);
+    await rowOf(page, "m4")
+      .filter({ hasText: "learner" })
+      .getByText(/^\s*0 entries/)
+      .waitFor({ timeout: 120_000 });
+    await insist(
+      page,
+      () => press(page, "Promote m4").then(() => submit(page, "Promote")),
+      "m4 was promoted",
+    );
+    await see(page, "4 of 4 voters answer, and a write needs 3");
+    const m4 = new Api(fields["Client URL"]);
+    if (auth) await eventually(() => m4.logIn("root"));
+    expect(await eventually(() => m4.get(bulkKey(BULK_KEYS - 1)))).toBe(`value ${BULK_KEYS - 1}`);
+
+    const remove = async () => {
+      await press(page, "Remove m4");
+      await see(page, "Afterwards one member may fail");
+      expect(await page.getByRole("button", { name: "Remove", exact: true }).isDisabled()).toBe(true);
+      await submit(page, "Remove", { "Type m4": "m4" });
+    };
+    await insist(page, remove, "m4 was removed");
+    expect(await members(world.api)).toHaveLength(3);
+  });
 });
 
-describe("on three members of its own", () => {
-  const world = useWorld({ own: 3, auth: true, flags: ["--warning-unary-request-duration=1us"] });
-
-  async function open(hash: string) {
-    const page = await world.open(hash, { user: "root" });
-    await allowChanges(page);
-    return page;
-  }
+describe.each([false, true])("on three members of its own, with authentication %s", (auth) => {
+  const { world, open } = useOperator({ own: 3, auth, flags: ["--warning-unary-request-duration=1us"] });
 
   test("a slow request is listed with its key, and without its value", async () => {
     const page = await open("#/activity");
@@ -115,53 +175,12 @@ describe("on three members of its own", () => {
     await world.api.call("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: member!.ID });
     const page = await open("#/members");
     await see(page, RegExp(`${member!.name} .*has no space left`));
-    await see(page, `etcdctl --endpoints=${world.api.url} --user=root alarm disarm`);
+    await see(page, `etcdctl --endpoints=${world.api.url}${auth ? " --user=root" : ""} alarm disarm`);
     expect(await audit(page)).toEqual([]);
     await press(page, "Disarm…");
     await submit(page, "Disarm");
     await see(page, "No alarms");
     await world.api.put("writable", "again");
-  });
-
-  test("the leader is moved, also from the console of a follower", async () => {
-    const page = await open("#/members");
-    for (const name of [(await leaderOf(world.api)) === "m2" ? "m3" : "m2", "m1"]) {
-      await press(page, `Make leader: ${name}`);
-      await submit(page, "Move the leader");
-      await see(rowOf(page, name), /^leader$/);
-      await expect.poll(() => leaderOf(world.api)).toBe(name);
-    }
-  });
-
-  test("a member is added, started with the line shown, promoted and removed", async () => {
-    const page = await open("#/members");
-    await press(page, "Add a member");
-    const fields = { Name: "m4", "Peer URL": await freeUrl(), "Client URL": await freeUrl() };
-    await submit(page, "Add as learner", { ...fields, Name: "m2" });
-    await see(page, "There is a member m2 already");
-    await insist(page, () => submit(page, "Add as learner", fields), "Now start m4");
-    const line = await page.getByRole("dialog").locator("code").innerText();
-    await press(page, "Close");
-    await page.getByRole("button", { name: /^Promote/ }).click();
-    await see(page, /cannot be promoted.\s+It does not answer/);
-
-    world.cluster.add("m4", fields["Client URL"], line.replaceAll("'", "").match(/--\S+/g)!);
-    await see(rowOf(page, "m4"), "learner");
-    await insist(
-      page,
-      () => press(page, "Promote m4").then(() => submit(page, "Promote")),
-      "m4 was promoted",
-    );
-    await see(page, "4 of 4 voters answer, and a write needs 3");
-
-    const remove = async () => {
-      await press(page, "Remove m4");
-      await see(page, "Afterwards one member may fail");
-      expect(await page.getByRole("button", { name: "Remove", exact: true }).isDisabled()).toBe(true);
-      await submit(page, "Remove", { "Type m4": "m4" });
-    };
-    await insist(page, remove, "m4 was removed");
-    expect(await members(world.api)).toHaveLength(3);
   });
 
   test("failures change the picture, and stop a removal that was asked for before them", async () => {
