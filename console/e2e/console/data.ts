@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { gzipSync } from "node:zlib";
 import { prefixRange } from "../../src/console/api/bytes.ts";
+import { chunks } from "../../src/console/time/plan.ts";
 import { base64, eventually, passwordOf, type Api } from "./api.ts";
 import { kubernetesObjects } from "./kubernetes.ts";
 
@@ -10,18 +11,24 @@ import { kubernetesObjects } from "./kubernetes.ts";
 export const BULK_KEYS = Number(process.env.KEYS ?? 1_000_000);
 const KEYS_PER_BRANCH = 10_000;
 const TXN_OPS = 128;
-const WRITERS = 8;
+/** Nested transactions share TXN_OPS among their levels, so 64 of 64 puts each are the most. */
+const NESTED_OPS = TXN_OPS / 2;
+const WRITERS = 4;
 
 const digits = (number: number, width: number) => String(number).padStart(width, "0");
 export const bulkKey = (index: number) =>
   `/bulk/${digits(Math.floor(index / KEYS_PER_BRANCH), 3)}/${digits(index, 7)}`;
+const bulkPut = (index: number) => ({
+  request_put: { key: btoa(bulkKey(index)), value: btoa(`value ${index}`) },
+});
 
 export async function fill(api: Api, keys: number) {
   let next = 0;
   const write = async () => {
     while (next < keys) {
-      const indexes = Array.from({ length: Math.min(TXN_OPS, keys - next) }, () => next++);
-      await eventually(() => api.putAll(indexes.map((index) => [bulkKey(index), `value ${index}`])));
+      const puts = Array.from({ length: Math.min(NESTED_OPS ** 2, keys - next) }, () => bulkPut(next++));
+      const success = chunks(puts, NESTED_OPS).map((success) => ({ request_txn: { success } }));
+      await eventually(() => api.call("kv/txn", { success }));
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, write));
