@@ -1,73 +1,138 @@
-// Measures the first screen, scrolling and memory of the tree of keys, against three members:
-// `KEYS=10000000 TENET=../target/release/tenet npm run console-figures`. It needs Linux, and an idle
-// machine gives the best numbers.
+// Measures the first screen, scrolling and memory of the tree of keys, against three members, and fails
+// if one misses its target: `KEYS=10000000 TENET=../target/release/tenet npm run console-figures`.
+// It needs Linux and an idle machine.
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { cpus } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
-import { inject, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, inject, test } from "vitest";
 import { count } from "../../src/console/ui/format.ts";
 import { launch } from "../browser.ts";
 import { BULK_KEYS } from "./data.ts";
+import { replacePages } from "./harness.ts";
+
+const FIRST_SCREEN_MS_MAX = 200;
+/** Chromium draws at most 60, so this allows one late frame a second. */
+const FRAMES_PER_S_MIN = 59;
+const MEMORY_MB_MAX = 200;
 
 const TREE = "#/keys";
 const FLAT = "#/keys?prefix=/bulk/&flat=1";
-const VISITS = 7;
-const JUMPS = 100;
-const SCROLL_MS = 5000;
-const SCROLL_PX_PER_FRAME = 64;
+const VISITS = 5;
+const JUMPS = 50;
+const SCROLL_S = 5;
+const SCROLL_PX_PER_S = 4000;
+const SAMPLE_MS = 250;
+/** The share of the processors' time below which the machine counts as idle. */
+const IDLE_LOAD_MAX = 0.2;
 
-test("figures", { timeout: 900_000 }, async () => {
-  const browser = await launch();
-  const lines = [`${count(BULK_KEYS)} keys`];
-  for (const [name, hash] of Object.entries({ tree: TREE, "flat list": FLAT })) {
-    const [cold, warm]: [number[], number[]] = [[], []];
-    for (let visit = 0; visit < VISITS; visit++) {
-      const page = await open(browser, hash);
-      cold.push(await firstRows(page));
-      await page.reload();
-      warm.push(await firstRows(page));
-      await page.close();
-    }
-    lines.push(`first screen of the ${name}: ${spread(cold)} with an empty cache; ${spread(warm)} on reload`);
-  }
-  const page = await open(browser, FLAT);
-  lines.push(`all rows counted: ${await until(page, `[aria-setsize="${BULK_KEYS}"]`)}`);
-  lines.push(`jump to any row: ${spread(await jumps(page))}`);
-  const frames = await scroll(page);
+let browser: Browser;
+const lines: string[] = [];
+const warnings = new Set<string>();
+
+beforeAll(async () => {
+  browser = await launch();
   lines.push(
-    `scrolling: ${count((frames.length * 1000) / SCROLL_MS)} frames a second, each ${spread(frames)}`,
+    `${count(BULK_KEYS)} keys, Chromium ${browser.version()}, ${cpus().length} × ${cpus()[0]?.model}`,
   );
-  lines.push(`memory after that: ${await memory(browser, page)}`);
-  const measured = '[role=treeitem]:has-text("bulk/") :text-matches("B$")';
-  lines.push(`bytes of all branches: ${await until(await open(browser, TREE), measured)}`);
-  for (const target of ["keys", "values"]) {
-    const searching = await open(browser, `#/search?q=absent&in=${target}`);
-    lines.push(`search of all ${target}: ${await until(searching, "text=Nothing matches")}`);
-  }
-  console.log(lines.join("\n"));
+  if (process.env.PAGES) warnings.add("PAGES bypasses the network and the cache, and delays every call");
+  // The members may still be flushing the keys.
+  await idle(20_000);
+});
+
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
+
+afterAll(async () => {
+  console.log([...lines, ...[...warnings].map((warning) => `WARNING: ${warning}`)].join("\n"));
   await browser.close();
 });
 
-async function open(browser: Browser, hash: string): Promise<Page> {
+test.each(Object.entries({ tree: TREE, "flat list": FLAT }))("first screen of the %s", async (name, hash) => {
+  const [cold, warm]: [number[], number[]] = [[], []];
+  for (let visit = 0; visit < VISITS; visit++) {
+    const page = await newPage();
+    await page.addInitScript(timeFirstRows);
+    for (const times of [cold, warm]) {
+      await open(page, hash);
+      times.push(await page.evaluate<number>("firstRowsMs"));
+      await page.goto("about:blank");
+    }
+    await page.close();
+  }
+  lines.push(
+    `first screen of the ${name}: ${spread(cold)} with an empty cache; ${spread(warm)} on the next visit`,
+  );
+  expect(median(cold)).toBeLessThan(FIRST_SCREEN_MS_MAX);
+});
+
+test("scrolling and memory", async () => {
+  const page = await open(await newPage(), FLAT);
+  lines.push(`all rows counted: ${await until(page, `[aria-setsize="${BULK_KEYS}"]`)}`);
+  const peakMb = await watchMemory();
+  await page.getByRole("treeitem").first().click();
+  await page.locator(".cm-line").waitFor();
+  await idle();
+  const { frames, unread, rows } = await scroll(page);
+  const rate = (frames.length * 1000) / frames.reduce((sum, ms) => sum + ms);
+  lines.push(
+    `scrolling over ${count(rows)} rows: ${count(rate)} frames a second, ${spread(frames)}; ${unread} of ${frames.length} had unread rows`,
+  );
+  lines.push(`jump to any row: ${spread(await jumps(page))}`);
+  const { own, resident } = peakMb();
+  lines.push(
+    `peak memory of the page's process: ${count(own)} MB; ${count(resident)} MB with the mapped files of Chromium`,
+  );
+  expect.soft(rows, "rows scrolled").toBeGreaterThan(500);
+  expect.soft(rate, "frames a second").toBeGreaterThanOrEqual(FRAMES_PER_S_MIN);
+  expect.soft(own, "MB").toBeLessThan(MEMORY_MB_MAX);
+});
+
+test.each([
+  ["bytes of all branches", TREE, '[role=treeitem]:has-text("bulk/") :text-matches("B$")'],
+  ["search of all keys", "#/search?q=absent&in=keys", "text=Nothing matches"],
+  ["search of all values", "#/search?q=absent&in=values", "text=Nothing matches"],
+])("%s", async (name, hash, done) => {
+  lines.push(`${name}: ${await until(await open(await newPage(), hash), done)}`);
+});
+
+/** A tab with a cache of its own. */
+async function newPage(): Promise<Page> {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
-  page.setDefaultTimeout(300_000);
-  await page.addInitScript(() => {
-    const painted = new Promise((done) => {
-      // A timer that is set in a frame runs once that frame is painted.
-      const look = () =>
-        document.querySelector("[role=treeitem] .name")
-          ? setTimeout(() => done(performance.now()))
-          : requestAnimationFrame(look);
-      look();
-    });
-    Object.assign(globalThis, { painted });
-  });
+  page.setDefaultTimeout(200_000);
+  if (process.env.PAGES) await replacePages(page.context(), process.env.PAGES);
+  return page;
+}
+
+async function open(page: Page, hash: string): Promise<Page> {
+  await idle();
   await page.goto(`${inject("url")}/console/${hash}`);
   return page;
 }
 
-/** The time from the beginning of the navigation to the first painted keys. */
-const firstRows = (page: Page) => page.evaluate<number>("painted");
+/** Waits until earlier work has ended, such as the opening of a window, or notes that it did not. */
+async function idle(timeoutMs = 2000) {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length;
+  for (const deadline = Date.now() + timeoutMs; Date.now() < deadline;) {
+    const [before, began] = [idleMs(), Date.now()];
+    await sleep(SAMPLE_MS);
+    if (1 - (idleMs() - before) / (Date.now() - began) < IDLE_LOAD_MAX) return;
+  }
+  warnings.add("the machine was not idle before each measurement");
+}
+
+/** Runs in the page: the time from the start of the navigation until keys are on screen (Element Timing). */
+function timeFirstRows() {
+  new MutationObserver((_, observer) => {
+    const name = document.querySelector("[role=treeitem] .name");
+    name?.setAttribute("elementtiming", "row");
+    if (name) observer.disconnect();
+  }).observe(document, { childList: true, subtree: true });
+  const firstRowsMs = new Promise((done) =>
+    new PerformanceObserver((list) => done(list.getEntries()[0]!.startTime)).observe({ type: "element" }),
+  );
+  Object.assign(globalThis, { firstRowsMs });
+}
 
 async function until(page: Page, selector: string): Promise<string> {
   await page.locator(selector).first().waitFor();
@@ -79,45 +144,67 @@ function jumps(page: Page): Promise<number[]> {
   return page.getByRole("tree").evaluate(async (list, jumps) => {
     const times = [];
     for (let jump = 1; jump <= jumps; jump++) {
-      const began = performance.now();
+      const [began, old] = [performance.now(), list.querySelector("[role=treeitem]")!];
       list.scrollTop = (((jump * 37) % 101) / 101) * list.scrollHeight;
       do await new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
-      while (list.querySelector("[role=treeitem]:not(:has(.name))"));
+      while (old.isConnected || list.querySelector("[role=treeitem]:not(:has(.name))"));
       times.push(performance.now() - began);
     }
     return times;
   }, JUMPS);
 }
 
-/** The duration of each frame while the list scrolls through rows that were not read before. */
-function scroll(page: Page): Promise<number[]> {
-  return page.getByRole("tree").evaluate(
-    async (list, { ms, px }) => {
-      const times = [];
-      const began = await new Promise(requestAnimationFrame);
-      for (let last = began; last - began < ms;) {
-        list.scrollTop += px;
+/** Turns the wheel through rows that were not read before, and records the frames of the main thread. */
+async function scroll(page: Page) {
+  const list = page.getByRole("tree");
+  const record = await list.evaluateHandle((list) => {
+    const record = { frames: [] as number[], unread: 0, rows: 0, isOver: false };
+    const follow = async () => {
+      for (let last = await new Promise(requestAnimationFrame); !record.isOver;) {
         const now = await new Promise(requestAnimationFrame);
-        times.push(now - last);
+        record.frames.push(now - last);
+        record.rows = Number(list.querySelector("[role=treeitem]")!.ariaPosInSet);
+        if (list.querySelector("[role=treeitem]:not(:has(.name))")) record.unread++;
         last = now;
       }
-      return times;
-    },
-    { ms: SCROLL_MS, px: SCROLL_PX_PER_FRAME },
-  );
+    };
+    list.addEventListener("scroll", follow, { once: true });
+    return record;
+  });
+  const { x, y, width, height } = (await list.boundingBox())!;
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("Input.synthesizeScrollGesture", {
+    x: x + width / 2,
+    y: y + height / 2,
+    yDistance: -SCROLL_S * SCROLL_PX_PER_S,
+    speed: SCROLL_PX_PER_S,
+    gestureSourceType: "mouse",
+  });
+  return record.evaluate((record) => Object.assign(record, { isOver: true }));
 }
 
-/** The heap of the page, and the private memory of the largest process that renders. */
-async function memory(browser: Browser, page: Page): Promise<string> {
-  const { usedSize } = await (await page.context().newCDPSession(page)).send("Runtime.getHeapUsage");
+/** Samples the largest process that renders, until the returned function is called for its peaks. */
+async function watchMemory() {
   const { processInfo } = await (await browser.newBrowserCDPSession()).send("SystemInfo.getProcessInfo");
-  const kibibytes = processInfo
-    .filter(({ type }) => type === "renderer")
-    .map(({ id }) => Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${id}/status`, "utf8"))![1]));
-  return `${count((Math.max(...kibibytes) * 1024) / 1e6)} MB in its process, ${count(usedSize / 1e6)} MB of them JavaScript`;
+  const peak = { own: 0, resident: 0 };
+  const sample = () => {
+    for (const { id } of processInfo.filter(({ type }) => type === "renderer")) {
+      // A spare process may have ended.
+      const status = existsSync(`/proc/${id}`) ? readFileSync(`/proc/${id}/status`, "utf8") : "";
+      const mb = (field: string) =>
+        (Number(RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1] ?? 0) * 1024) / 1e6;
+      peak.own = Math.max(peak.own, mb("RssAnon") + mb("RssShmem") + mb("VmSwap"));
+      peak.resident = Math.max(peak.resident, mb("VmHWM"));
+    }
+  };
+  const timer = setInterval(sample, SAMPLE_MS).unref();
+  return () => {
+    clearInterval(timer);
+    expect(peak.own, "MB that were sampled").toBeGreaterThan(0);
+    return peak;
+  };
 }
 
-function spread(times: number[]): string {
-  const sorted = times.map(Math.round).sort((a, b) => a - b);
-  return `median ${sorted[sorted.length >> 1]} ms, longest ${sorted.at(-1)} ms`;
-}
+const median = (times: number[]) => times.toSorted((a, b) => a - b)[times.length >> 1]!;
+const spread = (times: number[]) =>
+  `median ${Math.round(median(times))} ms, longest ${Math.round(Math.max(...times))} ms`;
