@@ -88,11 +88,10 @@ impl LocalMember {
     /// The user that makes a call. While authentication is disabled nobody asks for it.
     #[inline]
     pub(crate) fn user_of(&self, call: &Call) -> AuthInfo {
-        if !self.node.auth_is_enabled() {
-            return AuthInfo::None;
-        }
         match &call.credentials {
+            // Authentication may be enabled while the call waits, and nobody would repeat it.
             Credentials::Server => AuthInfo::Member,
+            _ if !self.node.auth_is_enabled() => AuthInfo::None,
             Credentials::Token(token) => self.auth.user_of_token(&self.node, token),
             Credentials::Connection => match &call.caller.common_name {
                 Some(name) if self.auth.by_certificate => AuthInfo::User(name.as_str().into()),
