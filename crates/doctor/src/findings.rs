@@ -3,7 +3,7 @@
 use tenet_cli::print::size::bytes_si;
 use tenet_proto::etcdserverpb::{AlarmType, StatusResponse};
 
-use crate::{Cluster, Seen};
+use crate::{Cluster, Page, Seen};
 
 /// Entries by which a member may be behind without a reason.
 const BEHIND_MAX: u64 = 10_000;
@@ -87,7 +87,38 @@ pub fn findings(cluster: &Cluster) -> Vec<Finding> {
     found
 }
 
+/// What follows from the metrics of some endpoints alone, or from why there are none: for a cluster
+/// that does not list its members. Empty if one of them has a leader.
+#[must_use]
+pub fn findings_of_endpoints(pages: &[(String, Result<Page, String>)]) -> Vec<Finding> {
+    let of = |(endpoint, page): &(String, Result<Page, String>)| match page {
+        Err(error) => finding(
+            Weight::Critical,
+            format!("{endpoint} does not answer: {error}"),
+            "Check the address and the flags for TLS. Look at the member's log, and start it.",
+        ),
+        Ok(page) if page.value("etcd_server_has_leader") == Some(0.0) => finding(
+            Weight::Critical,
+            format!("{endpoint} has no leader, so writes and log-ins fail"),
+            NO_QUORUM,
+        ),
+        Ok(_) => None,
+    };
+    pages
+        .iter()
+        .map(of)
+        .collect::<Option<_>>()
+        .unwrap_or_default()
+}
+
+const NO_QUORUM: &str = "Start the members that do not answer. If their data is lost, restore the \
+                         cluster from a snapshot or with --force-new-cluster.";
+
 impl Cluster {
+    fn has_leader(&self) -> bool {
+        self.answers().any(|status| status.leader != 0)
+    }
+
     fn answers(&self) -> impl Iterator<Item = &StatusResponse> {
         self.seen
             .iter()
@@ -113,7 +144,7 @@ impl Cluster {
     }
 
     fn leader(&self) -> Option<Finding> {
-        if self.answers().any(|status| status.leader != 0) {
+        if self.has_leader() {
             return None;
         }
         let voters = self.voters().count();
@@ -123,8 +154,7 @@ impl Cluster {
             "there is no leader, so writes fail: {up} of {voters} members answer, {needed} are needed"
         );
         let remedy = if up < needed {
-            "Start the members that do not answer. If their data is lost, restore the cluster from a \
-             snapshot or with --force-new-cluster."
+            NO_QUORUM
         } else {
             "They cannot reach each other: check the peer URLs and port 2380 between them."
         };
@@ -159,13 +189,14 @@ impl Cluster {
 
     fn silent(&self, seen: &Seen, error: &str) -> Option<Finding> {
         let (name, program, id) = (seen.name(), self.program, seen.member.id);
+        let mut remedy = "Look at its log, and start it.".to_owned();
+        if self.has_leader() {
+            remedy += &format!(" If its data is lost, replace it:\n{program} member remove {id:x}");
+        }
         finding(
             Weight::Warning,
             format!("{name} does not answer: {error}"),
-            format!(
-                "Look at its log, and start it. If its data is lost, replace it:\n\
-                 {program} member remove {id:x}"
-            ),
+            remedy,
         )
     }
 
@@ -291,12 +322,14 @@ impl Cluster {
                 voters - 1
             ),
         };
+        let url = self.voters().find_map(|seen| seen.member.peer_urls.first());
+        let scheme = url.and_then(|url| url.split(':').next()).unwrap_or("http");
         finding(
             Weight::Advice,
             what,
             format!(
                 "Have three or five. A further one starts as a learner:\n\
-                 {} member add NAME --learner --peer-urls http://HOST:2380",
+                 {} member add NAME --learner --peer-urls {scheme}://HOST:2380",
                 self.program
             ),
         )
@@ -430,7 +463,6 @@ fn certificates(seen: &Seen) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::page::Page;
     use std::time::{Duration, UNIX_EPOCH};
     use tenet_proto::etcdserverpb::{AlarmMember, Member, ResponseHeader};
 
@@ -532,6 +564,31 @@ mod tests {
             status(cluster, 0).leader = 0;
         });
         assert!(found[0].contains("there is no leader, so writes fail: 1 of 3 members answer, 2"));
+        assert!(
+            !found.concat().contains("member remove"),
+            "it needs a quorum"
+        );
+    }
+
+    #[test]
+    fn a_new_member_gets_the_scheme_of_the_others() {
+        let found = after(|cluster| {
+            cluster.seen.truncate(1);
+            cluster.seen[0].member.peer_urls = vec!["https://m1:2380".to_owned()];
+        });
+        expect(&found, &["--peer-urls https://HOST:2380"]);
+    }
+
+    #[test]
+    fn endpoints_explain_a_failure_unless_one_has_a_leader() {
+        let found = |metrics: &str| {
+            let up = ("a:2379".to_owned(), Ok(seen(1, metrics).page));
+            let found = findings_of_endpoints(&[up, ("b:2379".into(), Err("refused".into()))]);
+            Vec::from_iter(found.into_iter().map(|finding| finding.what))
+        };
+        let both = ["a:2379 has no leader", "b:2379 does not answer: refused"];
+        expect(&found("etcd_server_has_leader 0"), &both);
+        expect(&found("etcd_server_has_leader 1"), &[]);
     }
 
     #[test]

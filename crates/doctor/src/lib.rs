@@ -6,7 +6,7 @@
 mod findings;
 mod page;
 
-pub use findings::{Finding, Weight, findings};
+pub use findings::{Finding, Weight, findings, findings_of_endpoints};
 pub use page::{Page, needed_lines};
 
 use tenet_proto::etcdserverpb::{AlarmMember, Member, StatusResponse};

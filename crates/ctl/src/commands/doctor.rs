@@ -6,12 +6,11 @@
 
 use std::time::{Duration, SystemTime};
 
-use bytes::Bytes;
 use serde_json::json;
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::print::table;
-use tenet_client::Client;
-use tenet_doctor::{Cluster, Finding, Page, Seen, Weight, findings};
+use tenet_client::{Client, Config};
+use tenet_doctor::{Cluster, Finding, Page, Seen, Weight, findings, findings_of_endpoints};
 use tenet_proto::etcdserverpb::{Member, StatusResponse};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -42,9 +41,7 @@ fn run(invocation: &mut Invocation) -> Result<(), Failure> {
     let mut session = invocation.session()?;
     // What fails is in the findings.
     session.config.observer = None;
-    let program = invocation.program;
-    let cluster = look(invocation, &session, program)?;
-    let findings = findings(&cluster);
+    let (cluster, findings) = examine(invocation, &session)?;
     match session.display.format {
         Format::Json => print_json(&cluster, &findings)?,
         _ => print(&cluster, &findings)?,
@@ -56,6 +53,61 @@ fn run(invocation: &mut Invocation) -> Result<(), Failure> {
         true => Err(Failure::silent(Exit::Error)),
         false => Ok(()),
     }
+}
+
+/// Without a quorum nobody can log in and ask for the members. The metrics need no user.
+fn examine(invocation: &Invocation, session: &Session) -> Result<(Cluster, Vec<Finding>), Failure> {
+    let program = invocation.program;
+    let whole = || {
+        let cluster = look(invocation, session, program)?;
+        let found = findings(&cluster);
+        Ok((cluster, found))
+    };
+    whole().or_else(|_: Failure| {
+        let found = findings_of_endpoints(&endpoint_pages(session));
+        if found.is_empty() {
+            // There may have been an election. Otherwise this fails as before.
+            return whole();
+        }
+        let (seen, alarms) = (Vec::new(), Vec::new());
+        Ok((
+            Cluster {
+                seen,
+                alarms,
+                program,
+            },
+            found,
+        ))
+    })
+}
+
+/// The metrics of a member, or why there are none.
+type Metrics = Result<Page, String>;
+
+fn endpoint_pages(session: &Session) -> Vec<(String, Metrics)> {
+    let _runtime = session.runtime.enter();
+    let mut pages = Vec::new();
+    for endpoint in &session.config.endpoints {
+        let config = Config {
+            endpoints: vec![endpoint.clone()],
+            credentials: None,
+            ..session.config.clone()
+        };
+        let page = Client::new(config)
+            .map_err(|error| error.to_string())
+            .and_then(|client| session.wait(metrics(&client)));
+        pages.push((endpoint.clone(), page));
+    }
+    pages
+}
+
+async fn metrics(client: &Client) -> Metrics {
+    let page = timeout(PATIENCE, client.page("/metrics")).await;
+    let page = page.map_err(|_| format!("no response within {} s", PATIENCE.as_secs()))??;
+    Ok(Page::parse(
+        &String::from_utf8_lossy(&page),
+        SystemTime::now(),
+    ))
 }
 
 fn look(
@@ -90,10 +142,9 @@ fn look(
 async fn ask(member: Member, client: Option<Client>) -> Seen {
     let answer = match client.map(|client| client.with_timeout(PATIENCE)) {
         None => Err("it has not started yet".to_owned()),
-        Some(client) => match timeout(PATIENCE, client.page("/metrics")).await {
-            Err(_) => Err(format!("no response within {} s", PATIENCE.as_secs())),
-            Ok(Err(reason)) => Err(reason),
-            Ok(Ok(page)) => client
+        Some(client) => match metrics(&client).await {
+            Err(reason) => Err(reason),
+            Ok(page) => client
                 .status()
                 .await
                 .map(|status| (status, page))
@@ -102,12 +153,12 @@ async fn ask(member: Member, client: Option<Client>) -> Seen {
     };
     let (status, page) = match answer {
         Ok((status, page)) => (Ok(status), page),
-        Err(reason) => (Err(reason), Bytes::new()),
+        Err(reason) => (Err(reason), Page::default()),
     };
     Seen {
         member,
         status,
-        page: Page::parse(&String::from_utf8_lossy(&page), SystemTime::now()),
+        page,
     }
 }
 
@@ -134,12 +185,17 @@ fn print(cluster: &Cluster, findings: &[Finding]) -> Result<(), Failure> {
                 status.version.clone(),
                 shown(format!("{}{quota}", bytes(status.db_size_in_use))),
                 shown(cluster.behind(status).unwrap_or(0).to_string()),
-                sync.map_or_else(String::new, |p99_s| format!("{:.0} ms", p99_s * 1e3)),
+                shown(sync.map_or("too few writes".into(), |p99_s| {
+                    format!("{:.0} ms", p99_s * 1e3)
+                })),
             ]
         })
         .collect();
     let headings = ["MEMBER", "ROLE", "VERSION", "USED", "BEHIND", "SYNC P99"];
-    print_line(table::render(&headings, &rows).trim_end())?;
+    match rows.is_empty() {
+        true => print_line("The cluster does not list its members.")?,
+        false => print_line(table::render(&headings, &rows).trim_end())?,
+    }
     for (number, finding) in findings.iter().enumerate() {
         let Finding {
             weight,
