@@ -281,7 +281,10 @@ impl Job {
                 for at in run.clone().filter(|&at| !gone(at)) {
                     let record = segment.record_of(writing.segment, at, &block);
                     let record = record.inspect_err(|_| drop(segment.mark_damaged(at..at + 1)))?;
-                    record.verify();
+                    // A record from a file was verified a moment ago.
+                    if segment.is_in_memory() {
+                        record.verify();
+                    }
                     writing.file.push(&record);
                 }
             }

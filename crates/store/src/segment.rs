@@ -168,6 +168,10 @@ impl Segment {
         }
     }
 
+    pub(crate) fn is_in_memory(&self) -> bool {
+        matches!(self.data, Data::Memory(_))
+    }
+
     pub(crate) fn directory(&self) -> &Directory {
         &self.directory
     }
