@@ -9,7 +9,6 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use bytes::Bytes;
-use indexmap::IndexMap;
 use tenet_bolt::{BoltError, Bucket, Content, Db, Entry, Source, SourceError};
 use tenet_cli::print::quote;
 use tenet_proto::mvccpb::KeyValue;
@@ -17,16 +16,12 @@ use tenet_proto::prost::Message as _;
 
 use crate::snapshot_file::SnapshotFile;
 
-/// The most bytes that are read at once.
-const CHUNK_BYTES_MAX: usize = 1024 * 1024;
+/// The most bytes that are read at once: they stay in the cache of the processor.
+const CHUNK_BYTES_MAX: usize = 128 * 1024;
 /// Changes that one thread hands to the other at once.
 const BATCH_CHANGES: usize = 1024;
 /// The most batches that wait.
-const BATCHES_MAX: usize = 8;
-/// The size of a file for each key that is expected in it.
-const EXPECTED_KEY_BYTES: u64 = 1024;
-/// The most keys for which there is room from the beginning.
-const EXPECTED_KEYS_MAX: u64 = 1 << 20;
+const BATCHES_MAX: usize = 32;
 
 /// An open file.
 #[derive(Debug)]
@@ -76,34 +71,12 @@ impl Contents {
         Ok(Contents { db, path })
     }
 
-    /// Calls `see` for each change of the selected keys, in the order of their revisions. The file is
-    /// read by another thread meanwhile.
+    /// Calls `see` for each change of the selected keys, in the order of their revisions.
     pub(crate) fn changes(
         &self,
         selection: &Selection,
         mut see: impl FnMut(Change),
     ) -> Result<(), String> {
-        thread::scope(|scope| {
-            let (sender, batches) = sync_channel::<Vec<Change>>(BATCHES_MAX);
-            let reader = scope.spawn(move || {
-                let mut batch = Vec::with_capacity(BATCH_CHANGES);
-                let read = self.read(selection, |change| {
-                    batch.push(change);
-                    if batch.len() == BATCH_CHANGES {
-                        let full = std::mem::replace(&mut batch, Vec::with_capacity(BATCH_CHANGES));
-                        // The other thread takes all there is.
-                        let _ = sender.send(full);
-                    }
-                });
-                let _ = sender.send(batch);
-                read
-            });
-            batches.into_iter().flatten().for_each(&mut see);
-            reader.join().expect("the reader does not panic")
-        })
-    }
-
-    fn read(&self, selection: &Selection, mut see: impl FnMut(Change)) -> Result<(), String> {
         let newest = match selection.revision {
             0 => i64::MAX,
             revision => revision,
@@ -156,28 +129,28 @@ impl Contents {
     }
 
     /// The selected keys at the revision in their order, each with what `keep` makes of it.
-    pub(crate) fn at<T>(
+    /// Another thread sorts them while the file is read.
+    pub(crate) fn at<T: Send>(
         &self,
         selection: &Selection,
         mut keep: impl FnMut(&KeyValue) -> T,
     ) -> Result<Vec<(Vec<u8>, T)>, String> {
-        // Sorting once at the end is faster than keeping a million keys sorted, and faster still if
-        // they are in the order in which they were written.
-        let expected = (self.db.len_bytes() / EXPECTED_KEY_BYTES).min(EXPECTED_KEYS_MAX);
-        let mut keys: IndexMap<Vec<u8>, T, foldhash::fast::FixedState> =
-            IndexMap::with_capacity_and_hasher(expected as usize, Default::default());
-        self.changes(selection, |Change { deleted, kv, .. }| {
-            if deleted {
-                keys.swap_remove(&kv.key[..]);
-            } else if let Some(kept) = keys.get_mut(&kv.key[..]) {
-                *kept = keep(&kv);
-            } else {
-                keys.insert(kv.key.to_vec(), keep(&kv));
-            }
-        })?;
-        let mut keys: Vec<(Vec<u8>, T)> = keys.into_iter().collect();
-        keys.sort_by(|(a, _), (b, _)| a.cmp(b));
-        Ok(keys)
+        thread::scope(|scope| {
+            let (sender, batches) = sync_channel(BATCHES_MAX);
+            let sorter = scope.spawn(|| newest(batches));
+            let mut batch = Vec::new();
+            // The other thread takes all that is sent.
+            self.changes(selection, |Change { deleted, kv, .. }| {
+                batch.push((kv.key.to_vec(), (!deleted).then(|| keep(&kv))));
+                if batch.len() == BATCH_CHANGES {
+                    let next = Vec::with_capacity(BATCH_CHANGES);
+                    let _ = sender.send(std::mem::replace(&mut batch, next));
+                }
+            })?;
+            let _ = sender.send(batch);
+            drop(sender);
+            Ok(sorter.join().expect("sorting does not panic"))
+        })
     }
 
     fn compact_revision(&self) -> Result<i64, String> {
@@ -200,6 +173,41 @@ impl Contents {
         let found = self.db.bucket(name);
         found.map_err(|error| damaged(&self.path, &error))
     }
+}
+
+/// Keys with what is kept of them; `None` for a deletion.
+type Batch<T> = Vec<(Vec<u8>, Option<T>)>;
+
+/// The keys that exist after all batches, in order. Old versions are dropped whenever the list has
+/// doubled, so a long history needs no more memory than a short one.
+fn newest<T>(batches: impl IntoIterator<Item = Batch<T>>) -> Vec<(Vec<u8>, T)> {
+    let (mut all, mut settled) = (Vec::new(), 0);
+    for mut batch in batches {
+        // The later sorts then only merge.
+        batch.sort_by(|a, b| a.0.cmp(&b.0));
+        all.append(&mut batch);
+        if all.len() >= 2 * settled {
+            settle(&mut all);
+            settled = all.len();
+        }
+    }
+    settle(&mut all);
+    all.into_iter()
+        .filter_map(|(key, kept)| Some((key, kept?)))
+        .collect()
+}
+
+/// Sorts changes by key, and leaves the last of each key unless it is a deletion.
+fn settle<T>(changes: &mut Batch<T>) {
+    changes.sort_by(|a, b| a.0.cmp(&b.0));
+    changes.dedup_by(|later, first| {
+        let is_same = later.0 == first.0;
+        if is_same {
+            first.1 = later.1.take();
+        }
+        is_same
+    });
+    changes.retain(|(_, kept)| kept.is_some());
 }
 
 /// A key as text; other bytes are escaped.
@@ -300,5 +308,36 @@ impl Source for ReadAhead {
         let found = bytes.slice(..len);
         *chunk = Chunk { offset, bytes };
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+    use tenet_base::Rng as _;
+    use tenet_base::world::SplitMix64;
+
+    #[test]
+    fn batches_leave_the_keys_that_a_map_would() {
+        for seed in 0..200 {
+            let mut rng = SplitMix64::new(seed);
+            let change = |at| {
+                (
+                    vec![rng.below(1 + seed) as u8],
+                    (rng.below(3) > 0).then_some(at),
+                )
+            };
+            let changes: Batch<u32> = (0..500).map(change).collect();
+            let mut map = BTreeMap::new();
+            for (key, kept) in changes.clone() {
+                match kept {
+                    Some(kept) => map.insert(key, kept),
+                    None => map.remove(&key),
+                };
+            }
+            let batches = changes.chunks(1 + seed as usize % 40).map(<[_]>::to_vec);
+            assert_eq!(newest(batches), Vec::from_iter(map));
+        }
     }
 }

@@ -1,10 +1,11 @@
 //! `snapshot diff`: prints what is different in two snapshots.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher as _;
 use std::io::{BufWriter, Result, Write};
 use std::thread;
 
-use ring::digest::{SHA256, digest};
+use foldhash::quality::RandomState;
 use similar::TextDiff;
 use tenet_cli::flag;
 use tenet_cli::print::json;
@@ -36,9 +37,10 @@ pub(in super::super) static COMMAND: Command = Command {
     )
 };
 
-/// What is compared: the lease and a hash of the value.
-type Print = (i64, [u8; 32]);
+/// What is compared: the lease and a hash of the value, with a new random seed for each run.
+type Print = (i64, u64);
 type Sides<T> = (Option<T>, Option<T>);
+type Keys<T> = BTreeMap<Vec<u8>, Sides<T>>;
 
 fn diff(invocation: &mut Invocation) -> std::result::Result<(), Failure> {
     let args = invocation.text_args();
@@ -53,25 +55,17 @@ fn diff(invocation: &mut Invocation) -> std::result::Result<(), Failure> {
         is_prefix: true,
         revision: 0,
     };
-    let print = |kv: &KeyValue| {
-        let hash = digest(&SHA256, &kv.value);
-        (
-            kv.lease,
-            hash.as_ref().try_into().expect("SHA-256 has 32 bytes"),
-        )
-    };
-    let mut keys: BTreeMap<Vec<u8>, Sides<Print>> =
-        both([old, new], &selection, print).map_err(failed)?;
-    let all = keys.len();
-    keys.retain(|_, (old, new)| old != new);
-    let same = all - keys.len();
+    let hasher = RandomState::default();
+    let print = |kv: &KeyValue| (kv.lease, hasher.hash_one(&kv.value[..]));
+    let (keys, same) = different([old, new], &selection, print).map_err(failed)?;
     let sides: BTreeMap<Vec<u8>, Sides<KeyValue>> = match values {
         false => BTreeMap::new(),
         // Only those that differ are kept.
-        true => both([old, new], &selection, |kv| {
+        true => different([old, new], &selection, |kv| {
             keys.contains_key(&kv.key[..]).then(|| owned(kv))
         })
         .map_err(failed)?
+        .0
         .into_iter()
         .map(|(key, (old, new))| (key, (old.flatten(), new.flatten())))
         .collect(),
@@ -108,26 +102,33 @@ fn diff(invocation: &mut Invocation) -> std::result::Result<(), Failure> {
         .map_err(Failure::of_output)
 }
 
-/// Reads both files at once, and returns what `keep` makes of each key in them.
-fn both<T: Send>(
+/// Reads both files at once, and returns what `keep` makes of each key for which that differs,
+/// with the number of the others.
+fn different<T: Send + PartialEq>(
     [old, new]: [&String; 2],
     selection: &Selection,
     keep: impl Fn(&KeyValue) -> T + Sync,
-) -> std::result::Result<BTreeMap<Vec<u8>, Sides<T>>, String> {
+) -> std::result::Result<(Keys<T>, usize), String> {
     let read = |path: &str| Contents::open(path)?.at(selection, &keep);
     let (old, new) = thread::scope(|scope| {
         let old = scope.spawn(|| read(old));
         let new = read(new);
         (old.join().expect("the reader returns errors"), new)
     });
-    let mut keys: BTreeMap<Vec<u8>, Sides<T>> = BTreeMap::new();
-    for (key, kept) in old? {
-        keys.insert(key, (Some(kept), None));
+    let (old, mut new) = (old?, new?.into_iter().peekable());
+    let (mut keys, mut same) = (Keys::new(), 0);
+    let added = |(key, kept)| (key, (None, Some(kept)));
+    for (key, before) in old {
+        keys.extend(std::iter::from_fn(|| new.next_if(|next| next.0 < key)).map(added));
+        let after = new.next_if(|next| next.0 == key).map(|(_, kept)| kept);
+        if after.as_ref() == Some(&before) {
+            same += 1;
+        } else {
+            keys.insert(key, (Some(before), after));
+        }
     }
-    for (key, kept) in new? {
-        keys.entry(key).or_insert((None, None)).1 = Some(kept);
-    }
-    Ok(keys)
+    keys.extend(new.map(added));
+    Ok((keys, same))
 }
 
 #[derive(Clone, Copy)]
