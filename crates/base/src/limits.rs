@@ -29,6 +29,8 @@ pub const LOG_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 pub const APPLY_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Bytes of recent entries that the consensus core keeps in memory.
 pub const LOG_MEMORY_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// The same on a leader while a follower receives a snapshot and the entries after it.
+pub const LOG_CATCH_UP_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 /// Entries applied between two truncations of the log (`--snapshot-count`).
 pub const SNAPSHOT_COUNT: u64 = 10_000;

@@ -223,6 +223,8 @@ pub enum Notice {
     },
     /// WAL writes complete in time again.
     DiskAnswers,
+    /// The entries that a follower needs after its snapshot are too many to be kept.
+    TooFarBehind(MemberId),
     /// A ReadIndex round was not confirmed in time and is sent again.
     ReadIndexRetried,
 }

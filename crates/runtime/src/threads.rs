@@ -316,6 +316,12 @@ fn log_notice(notice: &Notice) {
             ticks,
             "WAL write takes longer than two election timeouts; this member does not lead until it completes"
         ),
+        Notice::TooFarBehind(member) => tracing::warn!(
+            "remote-peer-id" = %member,
+            "kept-bytes" = limits::LOG_CATCH_UP_BYTES_MAX,
+            "a member catches up too slowly and needs another snapshot; check its disk and the \
+             network, or write less meanwhile"
+        ),
         Notice::DiskAnswers => tracing::info!("WAL writes resumed"),
         Notice::ReadIndexRetried => {
             tracing::warn!("waiting for ReadIndex response took too long, retrying");

@@ -11,7 +11,10 @@
 //! The actor must not know files, sockets, clocks (it counts ticks), or what a request means.
 
 mod appends;
+mod catching_up;
 mod proposals;
+#[cfg(test)]
+mod tests;
 
 use crate::messages::{Committed, Input, Notice, Outputs};
 use crate::progress::Progress;
@@ -19,6 +22,7 @@ use crate::reads::ReadRounds;
 use crate::waiter::{Outcome, Waiter};
 use appends::Appends;
 use bytes::Bytes;
+use catching_up::CatchingUp;
 use proposals::Proposals;
 use std::sync::Arc;
 use tenet_base::{Index, MemberId, limits};
@@ -60,6 +64,7 @@ pub struct Consensus<W> {
     /// The configuration, as of the last change that was applied.
     conf_state: ConfState,
     catchup_entries: u64,
+    catching_up: CatchingUp,
     /// When the applier got stuck, if it is.
     stuck_tick: Option<u64>,
     /// Whether this member must not vote or acknowledge entries yet: see [`crate::newcomer`].
@@ -98,6 +103,7 @@ impl<W: Waiter> Consensus<W> {
             applied,
             conf_state,
             catchup_entries,
+            catching_up: CatchingUp::default(),
             stuck_tick: None,
             holds_back: false,
             stopped: false,
@@ -115,6 +121,9 @@ impl<W: Waiter> Consensus<W> {
 
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`.
     pub fn handle(&mut self, inputs: &mut Vec<Input<W>>, out: &mut Outputs<W>) {
+        let has_applied = inputs
+            .iter()
+            .any(|input| matches!(input, Input::Applied(_)));
         for input in inputs.drain(..) {
             self.take(input, out);
         }
@@ -125,6 +134,10 @@ impl<W: Waiter> Consensus<W> {
         self.proposals.propose(&mut self.raft, out);
         self.start_read_round(out);
         self.carry_out_all(out);
+        // Only now are the snapshots of this batch known, whose followers need entries.
+        if has_applied {
+            self.forget_applied(out);
+        }
         self.publish_progress();
     }
 
@@ -201,13 +214,22 @@ impl<W: Waiter> Consensus<W> {
     /// is no leader or a transfer is under way: the core would drop them, and their clients would
     /// time out.
     fn on_message(&mut self, message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
-        let proposed = proposed_in(&message);
+        let (from, proposed) = (MemberId(message.from), proposed_in(&message));
         match self.raft.step(message) {
             Ok(()) => {}
             Err(StepError::Proposal(ProposeError::NoLeader(_) | ProposeError::Transferring(_))) => {
                 self.proposals.hold(proposed, deadline_tick)
             }
             Err(error) => out.notices.push(Notice::RefusedMessage(error.to_string())),
+        }
+        if let Some(follower) = self.raft.tracker().progress.get(from) {
+            // A log above its usual size is about to lose entries of the window, too.
+            let fits = self.raft.log().bytes() <= limits::LOG_MEMORY_BYTES_MAX;
+            let window = if fits { self.catchup_entries } else { 0 };
+            let first = self.raft.log().first_index().get() - 1;
+            let enough = Index(self.applied.get().saturating_sub(window).max(first));
+            self.catching_up
+                .heard(from, follower.matched, enough, deadline_tick);
         }
     }
 
@@ -217,6 +239,7 @@ impl<W: Waiter> Consensus<W> {
             self.raft.tick();
         }
         self.appends.tick(self.tick, &mut self.raft, out);
+        self.catching_up.tick(self.tick);
         self.yield_leadership();
         self.reads.tick(self.tick, out);
         self.proposals.tick(self.tick, out);
@@ -322,7 +345,17 @@ impl<W: Waiter> Consensus<W> {
         let (snapshots, messages): (Vec<_>, Vec<_>) =
             output.messages.into_iter().partition(is_snapshot);
         out.messages.extend(messages);
-        out.snapshots.extend(snapshots);
+        for message in snapshots {
+            let has = Index(
+                message
+                    .snapshot
+                    .as_ref()
+                    .map_or(0, |snapshot| snapshot.index()),
+            );
+            self.catching_up
+                .add(MemberId(message.to), has, self.tick + self.request_ticks);
+            out.snapshots.push(message);
+        }
         if let Some(append) = output.append {
             self.appends.start(append, self.tick, &mut self.raft, out);
         }
@@ -337,6 +370,7 @@ impl<W: Waiter> Consensus<W> {
     fn on_leadership(&mut self, leader: MemberId, role: Role, out: &mut Outputs<W>) {
         let term = self.raft.term();
         let before = self.progress.leader();
+        self.catching_up = CatchingUp::default();
         self.progress.set_leadership(term, leader);
         if before.is_some_and(|known| known != leader) {
             self.reads.leader_changed();
@@ -380,7 +414,6 @@ impl<W: Waiter> Consensus<W> {
         );
         self.applied = index;
         self.raft.apply_done(index);
-        self.forget_applied();
     }
 
     /// The state machine was replaced by that of a snapshot.
@@ -401,22 +434,31 @@ impl<W: Waiter> Consensus<W> {
 
     /// Drops applied entries from memory; they are durable on disk. Without followers all are
     /// dropped, else `catchup_entries` are kept for slow followers, up to
-    /// [`limits::LOG_MEMORY_BYTES_MAX`].
-    fn forget_applied(&mut self) {
+    /// [`limits::LOG_MEMORY_BYTES_MAX`], and all that a follower needs after its snapshot.
+    fn forget_applied(&mut self, out: &mut Outputs<W>) {
+        if self.raft.log().bytes() > limits::LOG_CATCH_UP_BYTES_MAX {
+            out.notices
+                .extend(self.catching_up.give_up().map(Notice::TooFarBehind));
+        }
         let window = match self.raft.tracker().progress.len() {
             0 | 1 => 0,
             _ => self.catchup_entries,
         };
         let applied = self.applied.get();
         let forgotten = self.raft.log().first_index().get() - 1;
-        let mut to = applied.saturating_sub(window).max(forgotten);
+        let unneeded = self
+            .catching_up
+            .unneeded()
+            .map_or(applied, Index::get)
+            .min(applied);
+        let mut to = applied.saturating_sub(window).min(unneeded).max(forgotten);
         // Dropping many at once costs less than one by one.
         let run = FORGET_ENTRIES.min(self.catchup_entries.max(1));
         if to >= forgotten + run {
             self.forget_through(to);
         }
-        while self.raft.log().bytes() > limits::LOG_MEMORY_BYTES_MAX && to < applied {
-            to = to.midpoint(applied).max(to + 1);
+        while self.raft.log().bytes() > limits::LOG_MEMORY_BYTES_MAX && to < unneeded {
+            to = to.midpoint(unneeded).max(to + 1);
             self.forget_through(to);
         }
     }
