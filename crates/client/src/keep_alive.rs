@@ -259,6 +259,7 @@ impl Renewer {
                 let mut state = self.state();
                 if let Some(status) = &failed
                     && !is_transient(status)
+                    && !client.wants_new_token(status.api_error())
                 {
                     let error = Error::from(status.clone());
                     state.schedule.end_all(&LeaseEnd::Failed(error));

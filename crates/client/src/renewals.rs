@@ -81,6 +81,7 @@ impl Renewals {
                 state.queue.disconnect();
                 if let Some(status) = &failure
                     && !is_transient(status)
+                    && !client.wants_new_token(status.api_error())
                 {
                     state.queue.fail(status);
                 }

@@ -183,7 +183,10 @@ async fn renewals_of_leases_go_on_with_a_new_token() {
     let mut stream = stream_with(&mut server, "a.1").await;
     assert!(stream.next::<LeaseKeepAliveRequest>().await.is_some());
     stream.fail(Code::Unavailable, "etcdserver: server stopped");
-    stream_with(&mut server, "b.2").await;
+    let mut stream = stream_with(&mut server, "b.2").await;
+    assert!(stream.next::<LeaseKeepAliveRequest>().await.is_some());
+    stream.fail(Code::Unauthenticated, "etcdserver: invalid auth token");
+    stream_with(&mut server, "c.3").await;
     assert!(keep_alive.is_alive());
 }
 
