@@ -4,8 +4,7 @@
 //! stops when the client disconnects or reads nothing for [`SNAPSHOT_UNREAD_MS`]. At most
 //! [`SNAPSHOTS_MAX`] run at once, since each holds one state and the pages that it is filling.
 
-use crate::node::Node;
-use crate::status::storage_version;
+use crate::node::{ETCD_CLUSTER_VERSION, Node};
 use bytes::Bytes;
 use ring::digest::{Context, SHA256};
 use std::sync::Arc;
@@ -50,8 +49,6 @@ pub struct SnapshotStream {
     /// Unsent bytes of the file.
     left_bytes: u64,
     ended: bool,
-    /// The storage version of the file.
-    version: String,
 }
 
 impl Node {
@@ -67,7 +64,6 @@ impl Node {
             Outcome::Export(export) => export,
             other => unreachable!("a snapshot was answered with {other:?}"),
         };
-        let version = storage_version(Some(export.cluster_version));
         let (sender, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
         let (announce, announced) = tokio::sync::oneshot::channel();
         let node = self.clone();
@@ -92,7 +88,6 @@ impl Node {
             piece: Bytes::new(),
             left_bytes: announced.await.map_err(|_| ApiError::Stopped)?,
             ended: false,
-            version,
         })
     }
 }
@@ -150,7 +145,7 @@ impl SnapshotStream {
             header: None,
             remaining_bytes: self.left_bytes,
             blob: self.piece.split_to(blob_bytes),
-            version: self.version.clone(),
+            version: ETCD_CLUSTER_VERSION.to_owned(),
         }))
     }
 }
@@ -196,7 +191,6 @@ mod tests {
             piece: Bytes::new(),
             left_bytes,
             ended: false,
-            version: String::new(),
         };
         let mut last = None;
         while let Some(message) = stream.next().await {

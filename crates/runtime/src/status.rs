@@ -52,7 +52,7 @@ impl Node {
 }
 
 /// The storage version, which is the cluster version once that is decided.
-pub(crate) fn storage_version(cluster: Option<Version>) -> String {
+fn storage_version(cluster: Option<Version>) -> String {
     let decided = cluster.filter(|version| *version != Version::LOWEST);
     decided.map_or_else(|| ETCD_CLUSTER_VERSION.to_owned(), |v| v.to_string())
 }
