@@ -70,15 +70,36 @@ pub(super) enum Item {
     NotifyDue,
 }
 
+impl Item {
+    /// The number of revisions whose changes it stands for.
+    fn revisions(&self) -> u64 {
+        let Item::Changes { changes, .. } = self else {
+            return 0;
+        };
+        let (first, last) = changes.revisions();
+        last.abs_diff(first) + 1
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Contents {
     pub(super) items: VecDeque<Item>,
     /// Number of `items` that are changes.
     pub(super) changes: usize,
+    /// Their revisions. Kept, since the metrics read it under a lock that the applier needs.
+    revisions: u64,
     /// When `items` was last empty, or an item was last taken.
     pub(super) moved_ms: u64,
     /// Called for the next item.
     pub(super) waker: Option<Waker>,
+}
+
+impl Contents {
+    /// Counts an item that is added.
+    fn count(&mut self, item: &Item) {
+        self.changes += usize::from(matches!(item, Item::Changes { .. }));
+        self.revisions += item.revisions();
+    }
 }
 
 /// The queue of a session.
@@ -92,7 +113,7 @@ impl Inbox {
         if contents.items.is_empty() {
             contents.moved_ms = now_ms;
         }
-        contents.changes += usize::from(matches!(item, Item::Changes { .. }));
+        contents.count(&item);
         contents.items.push_back(item);
         wakes.extend(contents.waker.take());
     }
@@ -113,7 +134,7 @@ impl Inbox {
         if contents.items.is_empty() {
             contents.moved_ms = now_ms;
         }
-        contents.changes += 1;
+        contents.count(&item);
         contents.items.push_back(item);
         wakes.extend(contents.waker.take());
         true
@@ -124,6 +145,7 @@ impl Inbox {
         let mut contents = self.0.lock();
         let item = contents.items.pop_front()?;
         contents.changes -= usize::from(matches!(item, Item::Changes { .. }));
+        contents.revisions -= item.revisions();
         contents.moved_ms = now_ms;
         Some(item)
     }
@@ -131,7 +153,7 @@ impl Inbox {
     /// Returns the unsent rest of the changes that were taken last.
     pub(super) fn put_back(&self, rest: Item) {
         let mut contents = self.0.lock();
-        contents.changes += 1;
+        contents.count(&rest);
         contents.items.push_front(rest);
     }
 
@@ -148,14 +170,7 @@ impl Inbox {
 
     /// Number of queued revisions.
     pub(super) fn waiting(&self) -> u64 {
-        let revisions = |item: &Item| match item {
-            Item::Changes { changes, .. } => {
-                let (first, last) = changes.revisions();
-                last.abs_diff(first) + 1
-            }
-            _ => 0,
-        };
-        self.0.lock().items.iter().map(revisions).sum()
+        self.0.lock().revisions
     }
 
     /// Takes all items, if there are changes and none was taken since `since_ms`. A change of
@@ -165,7 +180,7 @@ impl Inbox {
         if contents.changes == 0 || contents.moved_ms > since_ms {
             return None;
         }
-        contents.changes = 0;
+        (contents.changes, contents.revisions) = (0, 0);
         let items = std::mem::take(&mut contents.items);
         if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
             contents.items.push_back(Item::RightsChanged);

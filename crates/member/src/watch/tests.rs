@@ -506,6 +506,7 @@ fn run(seed: u64) -> [u64; 4] {
         add(&mut sums, reader);
     }
     assert_eq!(world.hub.counts().lagging, 0);
+    assert_eq!(world.hub.counts().waiting, 0);
     drop(readers);
     let counts = world.hub.counts();
     assert_eq!((counts.sessions, counts.watches), (0, 0));
