@@ -65,20 +65,19 @@ struct Options {
 /// Runs `cargo xtask compare`.
 pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
     let options = parse(repo, args)?;
-    if !options.render_only {
-        for group in &options.groups {
-            let raw = measure_group(repo, &options, group)?;
-            if options.quick {
-                say(&format!("{raw:#}"));
-            } else {
-                repo.write(&group.file(), &format!("{raw:#}\n"))?;
-            }
+    if options.render_only {
+        return render::write(repo);
+    }
+    for group in &options.groups {
+        let raw = measure_group(repo, &options, group)?;
+        if options.quick {
+            say(&format!("{raw:#}"));
+        } else {
+            repo.write(&group.file(), &format!("{raw:#}\n"))?;
+            render::write(repo)?;
         }
     }
-    if options.quick {
-        return Ok(());
-    }
-    render::write(repo)
+    Ok(())
 }
 
 fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {

@@ -85,11 +85,6 @@ pub(super) const GROUPS: &[Group] = &[
         run: store::many,
     },
     Group {
-        name: "stalls",
-        kinds: &[Kind::Tenet],
-        run: stalls::stalls,
-    },
-    Group {
         name: "users",
         kinds: BOTH,
         run: users::users,
@@ -113,6 +108,12 @@ pub(super) const GROUPS: &[Group] = &[
         name: "others",
         kinds: &others::KINDS,
         run: others::others,
+    },
+    // Last: it needs the most time and disk, and a group that fails ends the run.
+    Group {
+        name: "stalls",
+        kinds: &[Kind::Tenet],
+        run: stalls::stalls,
     },
 ];
 
