@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -121,9 +123,12 @@ func TestMembersOfAClusterAreTakenOver(t *testing.T) {
 	server.Eventually(t, "a learner is added", func() error {
 		return second(c.ClientFor(t, 0).MemberAddAsLearner(t.Context(), []string{learner.PeerURL()}))
 	})
-	if err := learner.Launch(); err != nil {
-		t.Fatal(err)
-	}
+	c.LaunchAdded(t)
+	server.Eventually(t, "the learner serves", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		return second(c.ClientFor(t, 3).Get(ctx, "key", clientv3.WithSerializable()))
+	})
 	for at, member := range c.Members {
 		if err := member.Kill(); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -214,5 +216,30 @@ func TestAFlagAllowsMoreLearners(t *testing.T) {
 		if i == 2 && (err == nil || !strings.Contains(err.Error(), "too many learner members in cluster")) {
 			t.Fatalf("a third learner: %v", err)
 		}
+	}
+}
+
+// TestARestartedMemberListsAllMembersOrFails asks a member that cannot know yet what is committed. A
+// member that joins would give up on an empty list.
+func TestARestartedMemberListsAllMembersOrFails(t *testing.T) {
+	c := server.ClusterFor(t, 3)
+	put(t, c.ClientFor(t, 0), 1, "last")
+	for _, member := range c.Members {
+		if err := member.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Members[0].Launch(); err != nil {
+		t.Fatal(err)
+	}
+	var answer *http.Response
+	server.Eventually(t, "no response", func() (err error) {
+		answer, err = http.Get(c.Members[0].PeerURL() + "/members")
+		return err
+	})
+	defer answer.Body.Close()
+	var members []any
+	if json.NewDecoder(answer.Body).Decode(&members) == nil && len(members) != 3 {
+		t.Errorf("the members are %v", members)
 	}
 }

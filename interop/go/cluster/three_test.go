@@ -288,9 +288,7 @@ func grow(t *testing.T, c *server.Cluster, binary string, client *clientv3.Clien
 		id = added.Member.ID
 		return nil
 	})
-	if err := fourth.Launch(); err != nil {
-		t.Fatal(err)
-	}
+	c.LaunchAdded(t)
 	server.Eventually(t, "not promoted", func() error {
 		_, err := client.MemberPromote(within(t), id)
 		return err

@@ -188,6 +188,25 @@ func (c *Cluster) PrepareWith(t testing.TB, binary string, options Options) *Ser
 	return member
 }
 
+// LaunchAdded starts the member that was added last. It asks any of the others for the members, so
+// all of them must have applied its addition.
+func (c *Cluster) LaunchAdded(t testing.TB) {
+	t.Helper()
+	last := len(c.Members) - 1
+	for _, member := range c.Members[:last] {
+		select {
+		case <-member.Ended():
+		default:
+			if err := member.WaitUntilReady(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if err := c.Members[last].Launch(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Endpoints returns the endpoints of some members, or of all.
 func (c *Cluster) Endpoints(places ...int) []string {
 	if len(places) == 0 {

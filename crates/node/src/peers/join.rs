@@ -76,6 +76,8 @@ pub async fn join(
             }
         };
         let members = match members_of(&answer.members) {
+            // A member of an older release that has just restarted.
+            Ok(members) if members.is_empty() => continue,
             Ok(members) => members,
             Err(error) => {
                 tracing::warn!(address = %url, error, "failed to unmarshal cluster response");

@@ -35,6 +35,11 @@ impl PeerServer {
             return refusal;
         }
         let members = self.handler().members();
+        // An etcd member that joins gives up on an empty list. After an error it asks the next peer.
+        if members.trim_ascii() == b"[]" {
+            let text = "the members are not known yet: ask another member, or try again";
+            return self.with_cluster(error(StatusCode::SERVICE_UNAVAILABLE, text));
+        }
         self.with_cluster(good(JSON, line(&members)))
     }
 
