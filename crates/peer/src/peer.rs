@@ -28,7 +28,7 @@ pub(crate) struct Contact {
     pub(crate) status: Status,
     pub(crate) counts: Arc<PeerCounts>,
     paused: AtomicBool,
-    /// Whether it accepts snapshots as streams of entries, by its last request for a stream.
+    /// Whether it accepts snapshots as streams of entries, by its last request.
     takes_entries: AtomicBool,
 }
 

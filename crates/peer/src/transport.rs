@@ -245,7 +245,7 @@ impl Transport {
         Some(self.peer(id)?.link(kind).clone())
     }
 
-    fn peer(&self, id: MemberId) -> Option<Arc<Peer>> {
+    pub(crate) fn peer(&self, id: MemberId) -> Option<Arc<Peer>> {
         self.0.members.read().peers.get(&id).cloned()
     }
 

@@ -265,10 +265,15 @@ impl PeerServer {
         Some(error(StatusCode::PRECONDITION_FAILED, reason))
     }
 
-    /// Remembers the URLs of a sender that is not a known peer.
+    /// Remembers the URLs of a sender that is not a known peer, and the form of snapshots that a
+    /// peer takes: a new member only posts, until its first snapshot has shown it its peers.
     fn remember_sender(&self, asked: &HeaderMap) {
         if let Some(from) = headers::member_id(headers::text(asked, &FROM)) {
             self.remember(from, headers::text(asked, &PEER_URLS));
+            if let Some(peer) = self.0.transport.peer(from) {
+                peer.contact
+                    .set_takes_entries(headers::takes_entries(asked));
+            }
         }
     }
 

@@ -284,3 +284,15 @@ async fn a_tenet_member_gets_a_stream_of_entries_and_any_other_a_file() {
     let _stream = connect(a.address, &stream).await;
     until("the file", || a.transport.snapshot_form(b.id) == Form::File).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_member_that_only_posts_gets_a_stream_of_entries() {
+    let (leader, new) = (Member::start(1).await, Member::start(2).await);
+    leader.knows(&new);
+    new.transport
+        .add_remote(leader.id, std::slice::from_ref(&leader.url));
+    new.transport
+        .send(vec![message(MessageType::HeartbeatResp, new.id, leader.id)]);
+    until("the message", || !leader.messages().is_empty()).await;
+    assert_eq!(leader.transport.snapshot_form(new.id), Form::Entries);
+}
