@@ -16,12 +16,27 @@ struct Follower {
     has: Index,
     /// When it counts as gone, unless a message of it comes before.
     deadline_tick: u64,
+    /// Its snapshot is on the way. Meanwhile the transport notices if it is gone.
+    is_receiving: bool,
 }
 
 impl CatchingUp {
     /// Adds a follower whose snapshot has at least the entries up to `has`.
-    pub(super) fn add(&mut self, id: MemberId, has: Index, deadline_tick: u64) {
-        self.0.insert(id, Follower { has, deadline_tick });
+    pub(super) fn add(&mut self, id: MemberId, has: Index) {
+        let follower = Follower {
+            has,
+            deadline_tick: 0,
+            is_receiving: true,
+        };
+        self.0.insert(id, follower);
+    }
+
+    /// Notes that the snapshot of a follower has arrived or failed.
+    pub(super) fn sent(&mut self, id: MemberId, deadline_tick: u64) {
+        if let Some(follower) = self.0.get_mut(&id) {
+            follower.is_receiving = false;
+            follower.deadline_tick = deadline_tick;
+        }
     }
 
     /// Notes a message of a member whose log matches up to `matched`. From `enough` on it has
@@ -44,7 +59,7 @@ impl CatchingUp {
     /// Drops the followers that are silent.
     pub(super) fn tick(&mut self, now_tick: u64) {
         self.0
-            .retain(|_, follower| follower.deadline_tick > now_tick);
+            .retain(|_, follower| follower.is_receiving || follower.deadline_tick > now_tick);
     }
 
     /// The last entry that none of them needs.

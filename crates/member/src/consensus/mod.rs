@@ -121,9 +121,7 @@ impl<W: Waiter> Consensus<W> {
 
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`.
     pub fn handle(&mut self, inputs: &mut Vec<Input<W>>, out: &mut Outputs<W>) {
-        let has_applied = inputs
-            .iter()
-            .any(|input| matches!(input, Input::Applied(_)));
+        let applied_before = self.applied;
         for input in inputs.drain(..) {
             self.take(input, out);
         }
@@ -135,7 +133,7 @@ impl<W: Waiter> Consensus<W> {
         self.start_read_round(out);
         self.carry_out_all(out);
         // Only now are the snapshots of this batch known, whose followers need entries.
-        if has_applied {
+        if self.applied > applied_before {
             self.forget_applied(out);
         }
         self.publish_progress();
@@ -193,7 +191,10 @@ impl<W: Waiter> Consensus<W> {
             Input::Peer(message) => self.on_message(*message, deadline_tick, out),
             Input::Unreachable(member) => self.raft.report_unreachable(member),
             Input::Snapshot { message, state } => self.on_snapshot(*message, state, out),
-            Input::SnapshotSent { to, ok } => self.raft.report_snapshot(to, ok),
+            Input::SnapshotSent { to, ok } => {
+                self.catching_up.sent(to, deadline_tick);
+                self.raft.report_snapshot(to, ok);
+            }
             Input::Appended(count) => self.appends.written(count, &mut self.raft, out),
             Input::Stored(position) => self.appends.stored(position, out),
             Input::Installed(index) => self.on_installed(index, out),
@@ -352,8 +353,7 @@ impl<W: Waiter> Consensus<W> {
                     .as_ref()
                     .map_or(0, |snapshot| snapshot.index()),
             );
-            self.catching_up
-                .add(MemberId(message.to), has, self.tick + self.request_ticks);
+            self.catching_up.add(MemberId(message.to), has);
             out.snapshots.push(message);
         }
         if let Some(append) = output.append {

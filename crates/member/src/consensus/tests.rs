@@ -96,12 +96,14 @@ impl Leader {
 fn one_snapshot_is_enough_however_long_it_takes() {
     let mut leader = Leader::sending();
     let exported = leader.actor.applied;
-    // It is sent, and then installed.
-    for _ in 0..2 {
+    // While it is sent, the learner is too busy to answer.
+    for is_installing in [false, true] {
         for _ in 0..2 * REQUEST_TICKS {
             leader.write(1, 1 << 19);
             leader.run(Input::Tick);
-            leader.hear(MessageType::HeartbeatResp, Index::ZERO);
+            if is_installing {
+                leader.hear(MessageType::HeartbeatResp, Index::ZERO);
+            }
         }
         leader.run(Input::SnapshotSent {
             to: LEARNER,
@@ -120,6 +122,10 @@ fn nothing_is_kept_for_a_member_that_is_gone() {
     let mut leader = Leader::sending();
     leader.write(100, 1);
     assert!(leader.kept() > 100);
+    leader.run(Input::SnapshotSent {
+        to: LEARNER,
+        ok: false,
+    });
     (0..REQUEST_TICKS).for_each(|_| leader.run(Input::Tick));
     leader.write(1, 1);
     assert!(leader.kept() <= 2 * WINDOW);
