@@ -2,7 +2,7 @@
 //!
 //! A batch of appends becomes one small immutable segment. Eight neighbours of one level are merged
 //! into one of the next, and once [`STORE_SEGMENT_BYTES`] are collected they are sealed. A flush
-//! writes the sealed segments that are in memory into one file, from which they are read from then
+//! writes the sealed segments that are in memory into files, from which they are read from then
 //! on. So the list of sealed segments begins with files and ends with segments that are only in
 //! memory. A view is two lists: the sealed segments, which change rarely, and the short tail after
 //! them.
@@ -32,8 +32,8 @@ use tenet_base::{ClusterId, MemberId};
 
 /// The number of neighbouring segments of one level that are merged.
 const MERGE_FANIN: usize = 8;
-/// Target size of a rewritten file, if there is space.
-const FILE_BYTES: u64 = 32 * 1024 * 1024;
+/// Target size of a file, if there is space.
+pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// Maximum bytes read by one rewrite.
 const REWRITE_BYTES_MAX: u64 = 4 * FILE_BYTES;
 /// Files below this size are small, and neighbouring ones may be merged.
@@ -717,14 +717,16 @@ fn segments_of(group: &[Placed]) -> Vec<Arc<Segment>> {
     segments.collect()
 }
 
-/// Splits a list into runs that fit into one segment each, as long as possible.
+/// Splits a list into runs that fit into one segment each. A run ends once it has [`FILE_BYTES`]: a
+/// file is rewritten whole, and flushes wait meanwhile.
 fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
     std::iter::from_fn(move || {
         if rest.is_empty() {
             return None;
         }
-        let mut len = 1;
-        while len < rest.len() && joinable(&rest[..=len]) {
+        let (mut len, mut bytes) = (1, rest[0].segment.bytes());
+        while len < rest.len() && bytes < FILE_BYTES && joinable(&rest[..=len]) {
+            bytes += rest[len].segment.bytes();
             len += 1;
         }
         let (run, after) = rest.split_at(len);

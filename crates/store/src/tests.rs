@@ -523,3 +523,22 @@ fn a_record_cannot_be_released_twice() {
     store.release(Rev::new(3, 0));
     store.release(Rev::new(3, 0));
 }
+
+#[test]
+fn a_large_flush_writes_files_of_the_usual_size() {
+    let (mut store, mut disk, mut model) = (new_store(), MemoryDisk::default(), Model::new());
+    let data = vec![7; STORE_SEGMENT_BYTES];
+    let last = (crate::segments::FILE_BYTES * 3 / 2) as i64 / STORE_SEGMENT_BYTES as i64;
+    for rev in (2..=last).map(|main| Rev::new(main, 0)) {
+        store.append(rev, false, |out| out.extend_from_slice(&data));
+        model.insert(rev, data.clone());
+    }
+    run(
+        store.flush(sides(&model, last, true)),
+        &mut store,
+        &mut disk,
+    );
+    let view = reopen(&disk).expect("flushed").0.view();
+    assert_eq!(view.sealed.len(), 2);
+    assert!(contents(&view) == model);
+}
