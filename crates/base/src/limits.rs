@@ -128,10 +128,11 @@ pub const LEARNERS_MAX: usize = 1;
 /// Largest lease time-to-live, in seconds.
 pub const LEASE_TTL_SECONDS_MAX: i64 = 9_000_000_000;
 
-/// Traced calls that wait to be sent to the collector; the spans of further ones are lost.
-pub const TRACED_CALLS_WAITING_MAX: usize = 4_096;
-/// Traced calls in one request to the collector.
-pub const TRACED_CALLS_SENT_MAX: usize = 256;
+/// Bytes of spans that wait for the collector; further ones are lost. They go in one request, and
+/// collectors take 4 MiB.
+pub const SPANS_WAITING_BYTES_MAX: usize = 3 * 1024 * 1024;
+/// Bytes of spans that are sent without waiting for more.
+pub const SPANS_SENT_BYTES: usize = 128 * 1024;
 /// Bytes of a key that a span shows.
 pub const TRACED_KEY_BYTES_MAX: usize = 1_024;
 
@@ -309,6 +310,8 @@ pub const RANGE_SORTS_MAX: usize = 2;
 pub const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Reads that wait for the medium at the same time; further ones wait for these.
 pub const COLD_READS_MAX: usize = 16;
+/// Files that wait to be closed in the background; further ones are closed at once.
+pub const FILES_CLOSING_MAX: usize = 1_024;
 /// Bytes of records that the store collects for one segment.
 pub const STORE_SEGMENT_BYTES: usize = 1024 * 1024;
 /// Bytes of applied entries that are only in memory before they are flushed to files, or twice the

@@ -25,12 +25,14 @@ type receiver struct {
 	collector.UnimplementedTraceServiceServer
 	lock     sync.Mutex
 	service  string
+	tenant   []string
 	received []*trace.Span
 }
 
-func (r *receiver) Export(_ context.Context, request *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
+func (r *receiver) Export(ctx context.Context, request *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
+	r.tenant = metadata.ValueFromIncomingContext(ctx, "tenant")
 	for _, resource := range request.ResourceSpans {
 		for _, attribute := range resource.Resource.Attributes {
 			if attribute.Key == "service.name" {
@@ -53,6 +55,8 @@ const (
 // trace, and one whose trace is not sampled, must leave none.
 func spansOf(t *testing.T, binary string) []string {
 	t.Helper()
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "tenant=a%20b")
+	began := uint64(time.Now().UnixNano())
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +74,7 @@ func spansOf(t *testing.T, binary string) []string {
 	}
 	t.Cleanup(func() { s.Stop() })
 	kv := pb.NewKVClient(server.RawOf(t, s))
-	put := &pb.PutRequest{Key: []byte("key"), Value: []byte("secret")}
+	put := &pb.PutRequest{Key: []byte(strings.Repeat("key", 100)), Value: []byte("secret")}
 	within := func(flags string) context.Context {
 		return metadata.AppendToOutgoingContext(t.Context(), "traceparent", "00-"+traceID+"-"+clientID+"-"+flags)
 	}
@@ -89,8 +93,8 @@ func spansOf(t *testing.T, binary string) []string {
 	time.Sleep(100 * time.Millisecond)
 	spans.lock.Lock()
 	defer spans.lock.Unlock()
-	if spans.service != "store" {
-		t.Errorf("the service is %q", spans.service)
+	if spans.service != "store" || !slices.Equal(spans.tenant, []string{"a b"}) {
+		t.Errorf("the service is %q, and the header %q", spans.service, spans.tenant)
 	}
 	names := map[string]string{clientID: "client"}
 	for _, span := range spans.received {
@@ -101,13 +105,17 @@ func spansOf(t *testing.T, binary string) []string {
 		if got := fmt.Sprintf("%x", span.TraceId); got != traceID {
 			t.Errorf("%s belongs to trace %s", span.Name, got)
 		}
+		times := []uint64{began, span.StartTimeUnixNano, span.EndTimeUnixNano, uint64(time.Now().UnixNano())}
+		if !slices.IsSorted(times) {
+			t.Errorf("%s is not within the test: %v", span.Name, times)
+		}
 		var attributes []string
 		for _, attribute := range span.Attributes {
 			value := strings.ReplaceAll(attribute.Value.String(), "  ", " ")
 			attributes = append(attributes, attribute.Key+"="+value)
 		}
 		if strings.Contains(span.Name, "/") {
-			attributes = nil
+			attributes = []string{span.Kind.String(), span.Status.GetCode().String()}
 		}
 		slices.Sort(attributes)
 		parent := names[fmt.Sprintf("%x", span.ParentSpanId)]

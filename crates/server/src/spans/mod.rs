@@ -1,0 +1,177 @@
+//! Sends spans of calls to an OpenTelemetry collector, with etcd's names and attributes.
+//!
+//! Whether a call is traced is decided before anything is created for it: a client's decision
+//! holds, other calls are drawn at random. So a call that is not traced costs a random number.
+
+mod collector;
+mod otlp;
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::UNIX_EPOCH;
+
+use tenet_api::{StepTimes, TraceContext, TracedCall, Tracer, code_name};
+use tenet_base::Rng as _;
+use tenet_base::world::SplitMix64;
+
+use crate::config::TracingSettings;
+use collector::Collector;
+use otlp::Span;
+
+const MILLION: u64 = 1_000_000;
+/// Bytes that hold the spans of most calls.
+const CALL_BYTES: usize = 1_024;
+
+/// The spans of a member.
+#[derive(Debug)]
+pub(crate) struct Spans {
+    collector: Arc<Collector>,
+    /// Traced calls in a million, of those whose client has not decided.
+    rate: u64,
+}
+
+impl Spans {
+    /// Opens the way to the collector. To be called within the runtime.
+    ///
+    /// # Errors
+    /// If the address is invalid.
+    pub(crate) fn open(settings: &TracingSettings) -> Result<Spans, String> {
+        Ok(Spans {
+            collector: Collector::open(settings)?,
+            rate: settings.samples_per_million,
+        })
+    }
+
+    /// Sends the last spans.
+    pub(crate) async fn close(&self) {
+        self.collector.close().await;
+    }
+}
+
+impl Tracer for Spans {
+    fn samples(&self, parent: Option<&TraceContext>) -> bool {
+        match parent {
+            Some(parent) => parent.is_sampled,
+            None => self.rate > 0 && draw(MILLION) < self.rate,
+        }
+    }
+
+    fn ended(&self, traced: TracedCall<'_>) {
+        let mut out = Vec::with_capacity(CALL_BYTES);
+        let call = encode_call(&traced, &mut out);
+        if let Some((name, fields)) = &traced.work {
+            let work = child(&call, name);
+            work.encode(&mut out, |attributes| {
+                for (name, value) in fields {
+                    attributes.add(name, value);
+                }
+            });
+            let mut start = work.start;
+            let steps = traced.steps.iter().flat_map(StepTimes::in_order);
+            for (name, took) in StepTimes::NAMES.into_iter().zip(steps) {
+                let step = Span {
+                    start,
+                    took,
+                    ..child(&work, name)
+                };
+                step.encode(&mut out, |_| {});
+                start += took;
+            }
+        }
+        self.collector.add(&out);
+    }
+}
+
+/// Appends the span of a whole call, and returns it.
+fn encode_call(traced: &TracedCall<'_>, out: &mut Vec<u8>) -> Span {
+    let (call, code) = (traced.call, traced.code as usize);
+    let (row, client) = (call.method.description(), call.trace.as_deref());
+    let new_trace = || u128::from(new_id()) << 64 | u128::from(new_id());
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let span = Span {
+        trace: client.map_or_else(new_trace, |client| client.trace_id),
+        id: new_id(),
+        parent: client.map(|client| client.parent_id),
+        name: row.path.trim_start_matches('/'),
+        is_call: true,
+        start: now.saturating_sub(traced.took),
+        took: traced.took,
+        error: (code != 0).then(|| code_name(code)),
+    };
+    span.encode(out, |attributes| {
+        attributes.text("rpc.system", "grpc");
+        attributes.text("rpc.service", row.service);
+        attributes.text("rpc.method", row.name);
+        attributes.number("rpc.grpc.status_code", code as i64);
+        attributes.text("client.address", &call.caller.address);
+    });
+    span
+}
+
+/// A span within another, for all of its time.
+fn child(parent: &Span, name: &'static str) -> Span {
+    Span {
+        id: new_id(),
+        parent: Some(parent.id),
+        name,
+        is_call: false,
+        error: None,
+        ..*parent
+    }
+}
+
+/// A random ID. Zero would mean none.
+fn new_id() -> u64 {
+    1 + draw(u64::MAX)
+}
+
+/// A random number below `limit`, from a generator of this thread.
+fn draw(limit: u64) -> u64 {
+    thread_local! {
+        static RANDOM: Cell<SplitMix64> = Cell::new(SplitMix64::new(seed()));
+    }
+    RANDOM.with(|cell| {
+        let mut random = cell.replace(SplitMix64::new(0));
+        let drawn = random.below(limit);
+        cell.set(random);
+        drawn
+    })
+}
+
+fn seed() -> u64 {
+    use std::hash::{BuildHasher as _, RandomState};
+    RandomState::new().hash_one(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    pub(super) fn settings(samples_per_million: u64) -> TracingSettings {
+        TracingSettings {
+            address: "127.0.0.1:1".to_owned(),
+            service_name: "etcd".to_owned(),
+            instance_id: String::new(),
+            samples_per_million,
+        }
+    }
+
+    #[tokio::test]
+    async fn the_client_decides_and_others_are_drawn() {
+        let spans = |rate| Spans::open(&settings(rate)).expect("a valid address");
+        let parent = |is_sampled| TraceContext {
+            trace_id: 1,
+            parent_id: 2,
+            is_sampled,
+        };
+        let count = |spans: &Spans| (0..10_000).filter(|_| spans.samples(None)).count();
+        let none = spans(0);
+        assert!(none.samples(Some(&parent(true))));
+        assert_eq!(count(&none), 0);
+        let all = spans(MILLION);
+        assert!(!all.samples(Some(&parent(false))));
+        assert_eq!(count(&all), 10_000);
+        let tenth = count(&spans(MILLION / 10));
+        assert!((700..1_300).contains(&tenth), "{tenth}");
+    }
+}

@@ -1,0 +1,146 @@
+//! Encodes spans in the format of OTLP (`opentelemetry.proto.trace.v1`).
+//!
+//! Fields go straight into one buffer. OpenTelemetry's library builds each span twice as a tree of
+//! owned values, which costs more than the call that is traced.
+
+use std::time::Duration;
+
+use prost::encoding::{WireType, encode_key, encode_varint, fixed32, fixed64, int64};
+use tenet_cli::log::Field;
+
+const KIND_INTERNAL: i64 = 1;
+const KIND_SERVER: i64 = 2;
+const STATUS_ERROR: i64 = 2;
+/// The trace is sampled, and it is known whether the parent is remote.
+const FLAGS: u32 = 0x101;
+const FLAG_REMOTE_PARENT: u32 = 0x200;
+
+/// A span, without its attributes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Span {
+    pub trace: u128,
+    pub id: u64,
+    pub parent: Option<u64>,
+    pub name: &'static str,
+    /// Whether it is that of a whole call, whose parent is the client's.
+    pub is_call: bool,
+    /// Since the Unix epoch.
+    pub start: Duration,
+    pub took: Duration,
+    pub error: Option<&'static str>,
+}
+
+impl Span {
+    /// Appends it as an element of `ScopeSpans.spans`.
+    pub(super) fn encode(&self, out: &mut Vec<u8>, attributes: impl FnOnce(&mut Attributes<'_>)) {
+        let (kind, flags) = match (self.is_call, self.parent) {
+            (true, Some(_)) => (KIND_SERVER, FLAGS | FLAG_REMOTE_PARENT),
+            (true, None) => (KIND_SERVER, FLAGS),
+            (false, _) => (KIND_INTERNAL, FLAGS),
+        };
+        message(2, out, |out| {
+            bytes(1, &self.trace.to_be_bytes(), out);
+            bytes(2, &self.id.to_be_bytes(), out);
+            if let Some(parent) = self.parent {
+                bytes(4, &parent.to_be_bytes(), out);
+            }
+            bytes(5, self.name.as_bytes(), out);
+            int64::encode(6, &kind, out);
+            fixed64::encode(7, &(self.start.as_nanos() as u64), out);
+            fixed64::encode(8, &((self.start + self.took).as_nanos() as u64), out);
+            attributes(&mut Attributes { field: 9, out });
+            if let Some(error) = self.error {
+                message(15, out, |out| {
+                    bytes(2, error.as_bytes(), out);
+                    int64::encode(3, &STATUS_ERROR, out);
+                });
+            }
+            fixed32::encode(16, &flags, out);
+        });
+    }
+}
+
+/// Appends to a repeated field of `KeyValue`.
+pub(super) struct Attributes<'a> {
+    field: u32,
+    out: &'a mut Vec<u8>,
+}
+
+impl Attributes<'_> {
+    pub(super) fn text(&mut self, name: &str, text: &str) {
+        self.pair(name, |out| bytes(1, text.as_bytes(), out));
+    }
+
+    pub(super) fn number(&mut self, name: &str, number: i64) {
+        self.pair(name, |out| int64::encode(3, &number, out));
+    }
+
+    pub(super) fn add(&mut self, name: &str, value: &Field) {
+        match value {
+            Field::Text(text) => self.text(name, text),
+            Field::Bool(flag) => self.pair(name, |out| prost::encoding::bool::encode(2, flag, out)),
+            Field::Int(number) => self.number(name, *number),
+            Field::Uint(number) => self.number(name, i64::try_from(*number).unwrap_or(i64::MAX)),
+            Field::List(texts) => self.text(name, &texts.join(",")),
+        }
+    }
+
+    fn pair(&mut self, name: &str, value: impl FnOnce(&mut Vec<u8>)) {
+        message(self.field, self.out, |out| {
+            bytes(1, name.as_bytes(), out);
+            message(2, out, value);
+        });
+    }
+}
+
+/// `ExportTraceServiceRequest` with the spans of one member.
+#[derive(prost::Message)]
+pub(super) struct Export {
+    #[prost(message, required, tag = "1")]
+    resource_spans: ResourceSpans,
+}
+
+/// Its fields are encoded messages.
+#[derive(prost::Message)]
+struct ResourceSpans {
+    #[prost(bytes = "vec", tag = "1")]
+    resource: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    scope_spans: Vec<u8>,
+}
+
+impl Export {
+    /// A request with encoded spans. `instance` may be empty.
+    pub(super) fn new(service: &str, instance: &str, mut spans: Vec<u8>) -> Export {
+        let mut resource = Vec::new();
+        let out = &mut resource;
+        let mut attributes = Attributes { field: 1, out };
+        attributes.text("service.name", service);
+        if !instance.is_empty() {
+            attributes.text("service.instance.id", instance);
+        }
+        message(1, &mut spans, |scope| bytes(1, b"tenet", scope));
+        let resource_spans = ResourceSpans {
+            resource,
+            scope_spans: spans,
+        };
+        Export { resource_spans }
+    }
+}
+
+fn bytes(field: u32, value: &[u8], out: &mut Vec<u8>) {
+    encode_key(field, WireType::LengthDelimited, out);
+    encode_varint(value.len() as u64, out);
+    out.extend_from_slice(value);
+}
+
+/// Appends a nested message. Its length is known last, and is then moved in front of it.
+fn message(field: u32, out: &mut Vec<u8>, content: impl FnOnce(&mut Vec<u8>)) {
+    encode_key(field, WireType::LengthDelimited, out);
+    let start = out.len();
+    content(out);
+    let end = out.len();
+    encode_varint((end - start) as u64, out);
+    let length_bytes = out.len() - end;
+    out[start..].rotate_right(length_bytes);
+}
