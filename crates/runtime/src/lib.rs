@@ -32,6 +32,7 @@ mod to_etcd;
 mod write;
 
 pub use data_dir::{StartError, has_log};
+pub use disk::remove_large_file;
 pub use metrics::{DiskMetrics, Metrics, Timer};
 pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, start};
 pub use options::Options;

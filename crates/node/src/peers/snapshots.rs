@@ -71,7 +71,7 @@ impl Incoming {
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
+        let _ = tenet_runtime::remove_large_file(&self.0);
     }
 }
 

@@ -7,12 +7,15 @@
 //! Paths are relative to the data directory, except that paths below `member/wal` are mapped to the
 //! WAL directory (`--wal-dir`) if there is one.
 
+mod closer;
 mod system;
 
+pub use closer::remove_large_file;
 pub(crate) use system::uninterrupted;
 
 use crate::metrics::DiskMetrics;
 use bytes::{Bytes, BytesMut};
+use closer::ClosedLater;
 use rustix::fs::{Advice, fadvise};
 use rustix::io::{Errno, ReadWriteFlags};
 use std::collections::BTreeMap;
@@ -301,7 +304,7 @@ impl DiskView for RealDisk {
         let file = file.map_err(|error| disk_error("open", path.clone(), &error))?;
         Ok(Arc::new(OpenFile {
             path: path.clone(),
-            file,
+            file: file.into(),
         }))
     }
 
@@ -332,7 +335,7 @@ impl DiskView for RealDisk {
 #[derive(Debug)]
 struct OpenFile {
     path: FilePath,
-    file: File,
+    file: ClosedLater,
 }
 
 impl FileReader for OpenFile {
@@ -346,7 +349,7 @@ impl FileReader for OpenFile {
     fn read_cached(&self, offset: u64, len: usize) -> Result<Option<Bytes>, DiskError> {
         let mut buffer = BytesMut::zeroed(len);
         let slices = &mut [IoSliceMut::new(&mut buffer)];
-        match rustix::io::preadv2(&self.file, slices, offset, ReadWriteFlags::NOWAIT) {
+        match rustix::io::preadv2(&*self.file, slices, offset, ReadWriteFlags::NOWAIT) {
             Ok(read) if read == len => Ok(Some(buffer.freeze())),
             // Not all of it is in the page cache.
             Ok(_) | Err(Errno::AGAIN | Errno::INTR) => Ok(None),
@@ -372,7 +375,7 @@ impl ScratchFile {
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create_new(true).mode(0o600);
-        let file = file.open(path)?;
+        let file = file.open(path)?.into();
         fs::remove_file(path)?;
         let path = FilePath::new("scratch");
         Ok(ScratchFile {
