@@ -54,6 +54,7 @@ impl Tokens {
     }
 
     /// The user of a token, unless it has ended. Its time to live begins anew.
+    #[inline]
     #[must_use]
     pub fn user<'a>(&self, token: &'a IssuedToken) -> Option<&'a Arc<str>> {
         if token.has_ended.load(Ordering::Relaxed) {

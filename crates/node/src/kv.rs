@@ -38,7 +38,7 @@ impl KvService for LocalMember {
     async fn txn(&self, call: &Call, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
         let who = self.user_of(call);
         if has_long_range(&request) {
-            let node = self.node.clone();
+            let (node, who) = (self.node.clone(), who.into_owned());
             return Ok(own_task(async move { node.txn(request, &who).await }).await?);
         }
         Ok(timed(call, pin!(self.node.txn(request, &who))).await?)

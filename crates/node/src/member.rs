@@ -92,7 +92,7 @@ impl LeaseService for LocalMember {
         call: &Call,
         _: pb::LeaseLeasesRequest,
     ) -> impl Answer<pb::LeaseLeasesResponse> {
-        let (node, who) = (self.node.clone(), self.user_of(call));
+        let (node, who) = (self.node.clone(), self.user_of(call).into_owned());
         own_task(async move { node.lease_leases(&who).await }).map_err(Status::from)
     }
 }
@@ -118,7 +118,7 @@ impl Backend for LocalMember {
     ) -> Result<RangeAnswer<RemainingRange>, Status> {
         let who = self.user_of(call);
         let opened = if is_long(&request) {
-            let node = self.node.clone();
+            let (node, who) = (self.node.clone(), who.into_owned());
             own_task(async move { node.open_range(request, &who).await }).await?
         } else {
             self.node.open_range(request, &who).await?
@@ -160,7 +160,7 @@ impl Backend for LocalMember {
     }
 
     fn user_name(&self, call: &Call) -> Option<Arc<str>> {
-        match self.user_of(call) {
+        match self.user_of(call).into_owned() {
             AuthInfo::User(name) | AuthInfo::UserAt(name, _) => Some(name),
             AuthInfo::None | AuthInfo::Invalid | AuthInfo::Member => None,
         }

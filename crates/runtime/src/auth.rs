@@ -104,6 +104,13 @@ impl Node {
         user.map_or(AuthInfo::Invalid, |user| AuthInfo::User(Arc::clone(user)))
     }
 
+    /// Lets the time to live of a simple token begin anew. Returns false if it has ended.
+    #[inline]
+    #[must_use]
+    pub fn renew_token(&self, token: &IssuedToken) -> bool {
+        self.tokens().user(token).is_some()
+    }
+
     /// Waits until this member has applied the entry that issued a simple token, but not longer than
     /// a request may take, since a forged token may name an entry that does not come.
     pub async fn await_token(&self, token: &[u8]) {

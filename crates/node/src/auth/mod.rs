@@ -12,9 +12,11 @@ mod tokens;
 use crate::LocalMember;
 use attempts::Attempts;
 use passwords::Passwords;
+use std::borrow::Cow;
+use std::sync::Arc;
 use tenet_api::policy::Rights;
 use tenet_api::{Call, Credentials, Status, Token};
-use tenet_member::AuthInfo;
+use tenet_member::{AuthInfo, IssuedToken};
 use tenet_proto::ApiError;
 use tenet_runtime::Node;
 use tokens::TokenKind;
@@ -70,34 +72,53 @@ impl Authenticator {
     }
 
     /// The user of a token.
-    pub(crate) fn user_of_token(&self, node: &Node, token: &Token) -> AuthInfo {
-        match &self.tokens {
+    #[inline]
+    pub(crate) fn user_of_token<'a>(&self, node: &Node, token: &'a Token) -> Cow<'a, AuthInfo> {
+        let user = match &self.tokens {
             TokenKind::Simple => token
-                .known(|| node.find_token(token.text()))
-                .map_or(AuthInfo::Invalid, |issued| node.user_of_token(issued)),
-            TokenKind::Jwt(jwt) => match std::str::from_utf8(token.text()) {
-                Ok(token) => jwt.user_of(token),
-                Err(_) => AuthInfo::Invalid,
-            },
-            TokenKind::None => AuthInfo::Invalid,
-        }
+                .known(|| KnownToken::find(node, token))
+                .filter(|known| node.renew_token(&known.issued))
+                .map(|known| Cow::Borrowed(&known.user)),
+            TokenKind::Jwt(jwt) => {
+                let text = std::str::from_utf8(token.text()).ok();
+                text.map(|text| Cow::Owned(jwt.user_of(text)))
+            }
+            TokenKind::None => None,
+        };
+        user.unwrap_or(Cow::Owned(AuthInfo::Invalid))
+    }
+}
+
+/// A simple token that was found. Calls borrow its user, and so write to nothing that they share
+/// with other connections.
+struct KnownToken {
+    issued: Arc<IssuedToken>,
+    user: AuthInfo,
+}
+
+impl KnownToken {
+    #[cold]
+    fn find(node: &Node, token: &Token) -> Option<KnownToken> {
+        let issued = node.find_token(token.text())?;
+        let user = node.user_of_token(&issued);
+        Some(KnownToken { issued, user })
     }
 }
 
 impl LocalMember {
     /// The user that makes a call. While authentication is disabled nobody asks for it.
     #[inline]
-    pub(crate) fn user_of(&self, call: &Call) -> AuthInfo {
-        match &call.credentials {
+    pub(crate) fn user_of<'a>(&self, call: &'a Call) -> Cow<'a, AuthInfo> {
+        Cow::Owned(match &call.credentials {
             // Authentication may be enabled while the call waits, and nobody would repeat it.
             Credentials::Server => AuthInfo::Member,
             _ if !self.node.auth_is_enabled() => AuthInfo::None,
-            Credentials::Token(token) => self.auth.user_of_token(&self.node, token),
+            Credentials::Token(token) => return self.auth.user_of_token(&self.node, token),
             Credentials::Connection => match &call.caller.common_name {
                 Some(name) if self.auth.by_certificate => AuthInfo::User(name.as_str().into()),
                 _ => AuthInfo::None,
             },
-        }
+        })
     }
 
     /// Waits until this member has applied the entry that a token names, or has verified its

@@ -98,6 +98,7 @@ impl Handler for Peers {
         let who = token.map_or(AuthInfo::None, |token| {
             self.authenticator
                 .user_of_token(&node, &Token::new(token.into()))
+                .into_owned()
         });
         Box::pin(async move {
             let promoted = match node.check_root(&who) {

@@ -32,7 +32,7 @@ impl Auth {
             return Ok(());
         }
         let who = Requester::of_entry(request);
-        if needs_root(request) {
+        if request.put.is_none() && needs_root(request) {
             return self.check_root(who).map(|_| ());
         }
         Checks::before_proposal(self, who).entry(request)
@@ -86,7 +86,9 @@ impl<'a> Checks<'a> {
     fn put(&self, request: &PutRequest) -> Checked {
         self.write(&request.key, &[])?;
         // A user who could attach a key to a lease that it may not revoke could keep others' keys.
-        self.lease(LeaseId(request.lease))?;
+        if request.lease != 0 {
+            self.lease(LeaseId(request.lease))?;
+        }
         if request.prev_kv {
             self.read(&request.key, &[])?;
         }
@@ -105,9 +107,6 @@ impl<'a> Checks<'a> {
     /// Checks the right to revoke a lease, which deletes its keys. A lease that does not exist
     /// passes.
     fn lease(&self, id: LeaseId) -> Checked {
-        if id.is_zero() {
-            return Ok(());
-        }
         let Some(lease) = self.leases.and_then(|leases| leases.get(id)) else {
             return Ok(());
         };
