@@ -194,12 +194,8 @@ func (c *Cluster) LaunchAdded(t testing.TB) {
 	t.Helper()
 	last := len(c.Members) - 1
 	for _, member := range c.Members[:last] {
-		select {
-		case <-member.Ended():
-		default:
-			if err := member.WaitUntilReady(); err != nil {
-				t.Fatal(err)
-			}
+		if err := member.WaitUntilReady(); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := c.Members[last].Launch(); err != nil {
