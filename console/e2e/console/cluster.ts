@@ -1,4 +1,4 @@
-// A cluster of real members, m1 to mN, on free ports of this machine and in a temporary folder.
+// A cluster of real members, m1 to mN, on free ports of this machine.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -20,8 +20,15 @@ interface Member {
 }
 
 export class Cluster {
-  readonly folder = mkdtempSync(join(tmpdir(), "tenet-console-"));
+  readonly folder: string;
+  #isKept: boolean;
   #members = new Map<string, Member>();
+
+  /** With `kept`, the data is in that folder and outlasts the cluster. */
+  constructor(kept?: string) {
+    this.folder = kept || mkdtempSync(join(tmpdir(), "tenet-console-"));
+    this.#isKept = Boolean(kept);
+  }
 
   /** The client URL of m1. */
   get url(): string {
@@ -53,7 +60,7 @@ export class Cluster {
 
   async end() {
     await Promise.all([...this.#members.keys()].map((name) => this.kill(name)));
-    rmSync(this.folder, { recursive: true });
+    if (!this.#isKept) rmSync(this.folder, { recursive: true });
   }
 
   #spawn(flags: string[]): ChildProcess {
@@ -65,8 +72,11 @@ export class Cluster {
 }
 
 export async function startCluster(size: number, flags: string[] = []): Promise<Cluster> {
-  const cluster = new Cluster();
-  const peers = await Promise.all(Array.from({ length: size }, freeUrl));
+  return startMembers(new Cluster(), await freeUrls(size), flags);
+}
+
+/** Starts a member for each peer URL. */
+export async function startMembers(cluster: Cluster, peers: string[], flags: string[] = []) {
   const initial = `--initial-cluster=${peers.map((url, index) => `m${index + 1}=${url}`)}`;
   for (const [index, url] of peers.entries()) {
     const name = `m${index + 1}`;
@@ -97,3 +107,5 @@ export function freeUrl(): Promise<string> {
     return `http://127.0.0.1:${port}`;
   });
 }
+
+export const freeUrls = (length: number) => Promise.all(Array.from({ length }, freeUrl));
