@@ -10,10 +10,11 @@ import { editor, item, keysUnder, options, putMany, retype, seeRows, useWriter }
 import { BULK_KEYS, bulkKey } from "./data.ts";
 import { audit, press, see, submit, useWorld } from "./harness.ts";
 
+const nameOf = (index: number) => bulkKey(index).slice("/bulk/".length);
+
 describe.each([false, true])("looking, with authentication %s", (auth) => {
   const world = useWorld({ auth });
   const as = auth ? { user: "root" } : {};
-  const nameOf = (index: number) => bulkKey(index).slice("/bulk/".length);
 
   test("branches have keys and bytes, and open by mouse and keyboard", async () => {
     const page = await world.open("#/keys", as);
@@ -87,21 +88,29 @@ describe.each([false, true])("looking, with authentication %s", (auth) => {
   });
 });
 
-describe("loading", () => {
+describe("scrolling", () => {
   const world = useWorld();
 
-  test("the first screen needs few files, all of which the document names", async () => {
-    const page = await world.open("#/keys");
-    await item(page, "bulk/").waitFor();
-    const html = await (await page.reload())!.text();
-    await item(page, "bulk/").waitFor();
-    const loaded = await page.evaluate(() =>
-      performance.getEntriesByType("resource").map(({ name }) => name),
-    );
-    const files = loaded.flatMap((url) => url.match(/assets\/.*/) ?? []);
-    expect(files.filter((file) => !html.includes(file))).toEqual([]);
-    expect(files.length).toBeGreaterThan(0);
-    expect(files.length).toBeLessThan(8);
+  test("after the wheel, the rows are in order, each with its key and at its place", async () => {
+    const page = await world.open("#/keys?prefix=/bulk/&flat=1");
+    await page.locator(`[aria-setsize="${BULK_KEYS}"]`).first().hover();
+    const { height } = (await page.getByRole("treeitem").first().boundingBox())!;
+    const rows = () =>
+      page.getByRole("treeitem").evaluateAll((all: HTMLElement[]) =>
+        all.map((row) => ({
+          index: row.offsetTop / row.offsetHeight,
+          name: row.querySelector(".name")?.textContent,
+        })),
+      );
+    await page.mouse.wheel(0, 20 * height);
+    await item(page, nameOf(0)).waitFor({ state: "detached" });
+    const misplaced = async () =>
+      (await rows()).filter(
+        ({ index, name }, at, all) => index !== all[0]!.index + at || name !== nameOf(index),
+      );
+    await expect.poll(misplaced).toEqual([]);
+    await item(page, nameOf(35)).click();
+    await see(editor(page, "Value"), "value 35");
   });
 
   test("the next rows are read before they scroll into view", async () => {

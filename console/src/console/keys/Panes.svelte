@@ -27,8 +27,10 @@
     flex-direction: column;
     overflow: auto;
   }
+  /* The rows end above the round corners. Clipping them there would cost a mask in each frame. */
   .list {
-    padding: 0;
+    padding: 0 0 var(--round);
+    overflow: visible;
   }
   .head {
     flex: none;

@@ -2,7 +2,9 @@
 <script lang="ts">
   import { onMount, untrack, type Snippet } from "svelte";
   import type { HTMLAttributes } from "svelte/elements";
+  import { on } from "svelte/events";
   import { LIST_SLOTS_MAX } from "../limits.ts";
+  import { ordered, recycled, type Cell } from "./recycle.ts";
   import { Rows } from "./rows.svelte.ts";
 
   interface Props {
@@ -38,6 +40,9 @@
   let height = $state(0);
   let viewHeight = $state(0);
   const shown = $derived(rows.slots.map((slot) => slot + rows.shift).filter((index) => index < count));
+  // New elements cost most of a frame. At rest they are put in order, which screen readers follow.
+  let before: Cell[] = [];
+  const cells = $derived((before = (rows.isRolling ? recycled : ordered)(before, shown)));
   const first = $derived(shown[0]);
   const last = $derived(shown.at(-1));
 
@@ -90,6 +95,7 @@
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (both roles are interactive) -->
 <div
   class="list"
+  class:rolling={rows.isRolling}
   {role}
   tabindex="0"
   aria-label={label}
@@ -97,14 +103,14 @@
   bind:this={element}
   bind:clientHeight={viewHeight}
   onkeydown={pressed}
-  onwheel={() => (rows.isGliding = true)}
+  {@attach (list) => on(list, "wheel", () => (rows.isGliding = true), { passive: true })}
   ontouchmove={() => (rows.isGliding = true)}
   onmousedown={() => (rows.isGliding = false)}
   onscrollend={() => rows.settle()}
 >
   <div class="gauge" bind:offsetHeight={height}></div>
   <div style:height="{Math.min(count, LIST_SLOTS_MAX) * height}px">
-    {#each shown as index (index)}
+    {#each cells as { key, index } (key)}
       <div
         id="{id}-{index}"
         class="item"
@@ -129,6 +135,8 @@
     height: 100%;
     min-height: 6rem;
     overflow: hidden auto;
+    /* What is opaque scrolls without being blended. */
+    background: var(--surface);
     overflow-anchor: none;
     outline-width: 2px;
     outline-offset: -2px;
@@ -147,8 +155,9 @@
     padding: 0 var(--gap-3);
     white-space: nowrap;
     cursor: pointer;
+    contain: strict;
   }
-  .item:hover {
+  :where(.list:not(.rolling)) .item:hover {
     background: var(--paper);
   }
   .item[aria-selected="true"] {

@@ -3,7 +3,13 @@
 // The virtualizer gets at most LIST_SLOTS_MAX slots, and slot n shows row n + shift. Scrolling moves
 // row by row; a jump of the scroll bar changes the shift, so that the bar spans all rows.
 
-import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } from "@tanstack/virtual-core";
+import {
+  defaultRangeExtractor,
+  elementScroll,
+  observeElementOffset,
+  observeElementRect,
+  Virtualizer,
+} from "@tanstack/virtual-core";
 import { LIST_SLOTS_MAX } from "../limits.ts";
 
 /** Rows at both ends for which the shift is constant, so that there is always space to scroll. */
@@ -17,6 +23,8 @@ export class Rows {
   shift = $state(0);
   /** Whether a wheel or a finger causes the present scrolling. */
   isGliding = false;
+  /** Whether the rows move by it. A wheel may also turn at an end of the list. */
+  isRolling = $state(false);
 
   #count = 0;
   #height = 1;
@@ -26,6 +34,11 @@ export class Rows {
   #virtualizer = new Virtualizer<HTMLElement, HTMLElement>({
     count: 0,
     overscan: OVERSCAN,
+    // The same number of rows at any offset, so that one comes for each that goes.
+    rangeExtractor: (range): number[] => {
+      const fitting = Math.ceil(this.#virtualizer.scrollRect!.height / this.#height);
+      return defaultRangeExtractor({ ...range, endIndex: range.startIndex + fitting });
+    },
     estimateSize: () => this.#height,
     getScrollElement: () => this.#element,
     scrollToFn: elementScroll,
@@ -64,7 +77,7 @@ export class Rows {
   /** Moves the scroll bar to where the rows in view are among all, once gliding has ended. */
   settle() {
     if (this.isGliding && this.#excess) this.#place(this.shift + this.#element!.scrollTop / this.#height);
-    this.isGliding = false;
+    this.isGliding = this.isRolling = false;
   }
 
   get #excess(): number {
@@ -85,6 +98,7 @@ export class Rows {
     const top = (this.#element?.scrollTop ?? 0) / this.#height;
     if (!this.isGliding && Math.abs(top - this.#top) > JUMP) this.shift = this.#shiftAt(top, LIST_SLOTS_MAX);
     this.#top = top;
+    this.isRolling = this.isGliding && this.#virtualizer.isScrolling;
     this.slots = this.#virtualizer.getVirtualIndexes();
   }
 }
