@@ -18,9 +18,25 @@ function fontLicence(): Plugin {
   };
 }
 
+/** Has Chromium compile chunks while they load, instead of function by function on the main thread. */
+function compileEagerly(names: string[]): Plugin {
+  return {
+    name: "compile-eagerly",
+    generateBundle: {
+      // The hint must be the first line, and Vite writes code above a banner.
+      order: "post",
+      handler(_, bundle) {
+        for (const file of Object.values(bundle))
+          if (file.type === "chunk" && names.includes(file.name))
+            file.code = `//# allFunctionsCalledOnLoad\n${file.code}`;
+      },
+    },
+  };
+}
+
 export default defineConfig({
   base: "/lab/",
-  plugins: [svelte(), fontLicence()],
+  plugins: [svelte(), fontLicence(), compileEagerly(["shared", "console", "application"])],
   // Inlining is off, since the content security policy allows only files of this origin.
   build: {
     target: "es2022",
@@ -28,12 +44,14 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     rolldownOptions: {
       input: ["index.html", "console.html"],
-      // By default each module that two pages share is a file of its own: 40 requests for the first screen.
       output: {
+        // By default each module that two pages share is a file of its own: 40 requests for the start page.
         codeSplitting: {
           groups: [
-            { name: "shared", test: /node_modules.svelte|src.design.(?!console)/, tags: ["$initial"] },
-            { name: "shell", test: /console.src.console.(?!main)|src.design.console/, tags: ["$initial"] },
+            { name: "shared", test: /node_modules.svelte|src.design./, tags: ["$initial"] },
+            // A group takes along what its modules import, unless an earlier group has it.
+            { name: "console", test: /console\.html$/ },
+            { name: "application", test: /opening.application/ },
           ],
         },
       },

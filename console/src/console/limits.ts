@@ -1,6 +1,8 @@
 // All limits and intervals of the console: first those of the shell, and of the pages for live data
 // and the cluster.
 
+/** The time for which the first keys have network and processor to themselves, before the rest loads. */
+export const SKETCH_WAIT_MS = 150;
 /** The time between two readings of what a page keeps current. */
 export const POLL_MS = 2000;
 /** The time for which a confirmation of success is shown. */

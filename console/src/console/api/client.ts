@@ -12,6 +12,7 @@ interface Failure {
 }
 
 let token = "";
+let ahead: Map<string, Promise<unknown>> | undefined = new Map();
 let awaitLogin: (() => Promise<void>) | undefined;
 
 /** Sets what to wait for when a call needs a new token. The call is repeated afterwards. */
@@ -25,15 +26,25 @@ export async function authenticate(name: string, password: string) {
 }
 
 /** Calls the method at `/v3/<path>`. */
-export async function call<Response>(path: string, request: object = {}, signal?: AbortSignal) {
-  const response = await asUser(() => post(path, request, token, signal));
-  return (await response.json().catch(disconnected)) as Response;
+export function call<Response>(path: string, request: object = {}, signal?: AbortSignal) {
+  return unary<Response>(path, request, () => signal);
 }
 
 /** As `call`, for a question about the state: a member that hangs must not go on to look well. */
-export async function probe<Response>(path: string) {
-  const response = await asUser(() => post(path, {}, token, AbortSignal.timeout(PROBE_MS)));
-  return (await response.json().catch(disconnected)) as Response;
+export function probe<Response>(path: string) {
+  return unary<Response>(path, {}, () => AbortSignal.timeout(PROBE_MS));
+}
+
+/** Reads without a token while the page opens. The next equal call gets the result, also if it is an error. */
+export function callAhead<Response>(path: string, request: object = {}) {
+  const result = post(path, request, "", AbortSignal.timeout(PROBE_MS)).then(bodyOf);
+  ahead?.set(path + JSON.stringify(request), result);
+  return result as Promise<Response>;
+}
+
+/** Ends the opening of the page, so that no later call gets an old result. */
+export function dropCallsAhead() {
+  ahead = undefined;
 }
 
 /** Calls a method with a stream of responses. The member sends only as fast as they are taken. */
@@ -82,7 +93,22 @@ export async function* socket<Response>(path: string, request: object, signal?: 
   }
 }
 
-async function asUser(send: () => Promise<Response>) {
+function unary<Response>(path: string, request: object, signal: () => AbortSignal | undefined) {
+  const send = () => takeAhead(path, request) ?? post(path, request, token, signal()).then(bodyOf);
+  return asUser(send) as Promise<Response>;
+}
+
+function takeAhead(path: string, request: object) {
+  if (!ahead) return undefined;
+  const name = path + JSON.stringify(request);
+  const result = ahead.get(name);
+  ahead.delete(name);
+  return result;
+}
+
+const bodyOf = (response: Response): Promise<unknown> => response.json().catch(disconnected);
+
+async function asUser<T>(send: () => Promise<T>) {
   for (;;) {
     const sent = token;
     try {

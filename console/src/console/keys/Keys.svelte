@@ -3,6 +3,7 @@
   import { untrack } from "svelte";
   import Icon from "../../design/Icon.svelte";
   import { parse, shellWord, show } from "../api/bytes.ts";
+  import { call } from "../api/client.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { mayChange } from "../shell/dialogs.svelte.ts";
   import { resource, type Resource } from "../shell/resource.svelte.ts";
@@ -19,13 +20,14 @@
   import Edit from "./Edit.svelte";
   import Key from "./Key.svelte";
   import Panes from "./Panes.svelte";
+  import { separatorOf } from "./row.ts";
   import Scope from "./Scope.svelte";
   import { currentPrefix, readable } from "./scope.ts";
   import { Tree } from "./tree.svelte.ts";
   import TreeList from "./TreeList.svelte";
 
   const prefix = $derived(currentPrefix());
-  const separator = $derived(route.get("flat") ? "" : parse(route.get("sep") || "/"));
+  const separator = $derived(separatorOf(route));
   const revision = $derived(route.get("rev"));
   const key = $derived(parse(route.get("key")));
   const dir = $derived(parse(route.get("dir")) || prefix);
@@ -33,7 +35,7 @@
   let edit: Edit;
 
   const loaded: Resource<Tree> = resource((signal) =>
-    new Tree({ span: readable(prefix), separator, revision, signal }, prefix).load(
+    new Tree({ span: readable(prefix), separator, revision, call, signal }, prefix).load(
       untrack(() => loaded.value),
     ),
   );

@@ -5,9 +5,10 @@
   import { parse, show } from "../api/bytes.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
-  import { plural, size } from "../ui/format.ts";
+  import { plural } from "../ui/format.ts";
   import VirtualList from "../ui/VirtualList.svelte";
   import type { Place } from "./branch.ts";
+  import { bytesOf, indentOf, nameOf } from "./row.ts";
   import type { Tree } from "./tree.svelte.ts";
 
   let { tree }: { tree: Tree } = $props();
@@ -86,14 +87,14 @@
 >
   {#snippet row(number)}
     {@const { branch, child, isOpen } = tree.at(number)}
-    <span class="twist soft" style:margin-left="min({branch.depth * 0.875}rem, 35%)">
+    <span class="twist soft" style:margin-left={indentOf(branch)}>
       {#if child?.isBranch}<Icon name={isOpen ? "down" : "right"} />{/if}
     </span>
     {#if child}
-      <span class="name mono cut">{show(child.key.slice(branch.prefix.length) || child.key)}</span>
+      <span class="name mono cut">{nameOf(branch, child)}</span>
       {#if child.isBranch}<span class="soft small figures">{plural(child.keys, "key")}</span>{/if}
       <span class="bytes soft small figures" title="Stored size of keys and values">
-        {child.bytes ? size(child.bytes) : "…"}
+        {bytesOf(child)}
       </span>
     {:else}
       <span class="soft small">Reading…</span>

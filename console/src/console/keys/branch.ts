@@ -3,8 +3,8 @@
 // It is read at one revision, so the number of a child never changes.
 
 import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
-import { call } from "../api/client.ts";
-import { BRANCH_PAGES_MAX, PAGE_CHILDREN } from "../limits.ts";
+import type { call } from "../api/client.ts";
+import { BRANCH_PAGES_MAX, LONE_LEVELS_MAX, PAGE_CHILDREN } from "../limits.ts";
 import { overlap, reading, type Span } from "./span.ts";
 
 /** What all branches of a tree share. An empty revision is set by the first response. */
@@ -12,7 +12,8 @@ export interface Source {
   span: Span;
   separator: Bytes;
   revision: string;
-  signal: AbortSignal;
+  call: typeof call;
+  signal?: AbortSignal;
 }
 
 export interface Child {
@@ -65,6 +66,11 @@ export class Branch {
   /** The number of rows: children, and the rows of open branches. */
   get rows(): number {
     return this.open.reduce((sum, branch) => sum + branch.rows, this.count);
+  }
+
+  /** Whether the only child is a branch that opens by itself. */
+  get hasLoneBranch(): boolean {
+    return this.count === 1 && this.child(0)!.isBranch && this.depth < LONE_LEVELS_MAX;
   }
 
   child(index: number): Child | undefined {
@@ -150,7 +156,7 @@ export class Branch {
   }
 
   #call<Response>(method: string, span: Span, fields = {}): Promise<Response> {
-    const { revision, separator, signal } = this.#source;
+    const { revision, separator, call, signal } = this.#source;
     const request = {
       span: reading(span, revision),
       prefix: toWire(this.prefix),

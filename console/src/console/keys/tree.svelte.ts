@@ -3,7 +3,8 @@
 import type { Bytes } from "../api/bytes.ts";
 import { isAbort } from "../api/errors.ts";
 import { Branch, pageOf, type Place, type Source } from "./branch.ts";
-import { LONE_LEVELS_MAX, MEASURES_MAX, READ_AHEAD_ROWS } from "../limits.ts";
+import { MEASURES_MAX, READ_AHEAD_ROWS } from "../limits.ts";
+import { painted } from "../ui/painted.ts";
 
 export class Tree {
   readonly source: Source;
@@ -25,9 +26,7 @@ export class Tree {
   async load(before?: Tree): Promise<Tree> {
     await this.#begin(this.#root);
     let branch = this.#root;
-    while (branch.count === 1 && branch.child(0)!.isBranch && branch.depth < LONE_LEVELS_MAX) {
-      branch = await this.#open({ branch, index: 0 });
-    }
+    while (branch.hasLoneBranch) branch = await this.#open({ branch, index: 0 });
     if (before && before.#root.prefix === this.#root.prefix) await this.#reopen(this.#root, before.#root);
     return this;
   }
@@ -92,12 +91,12 @@ export class Tree {
 
   async #begin(branch: Branch) {
     await branch.read(0);
-    void this.#track(branch.countAll());
+    this.#scan(() => branch.countAll());
   }
 
   /** Reads what the rows in view lack. One page at a time, so that rows that fly by are skipped. */
   #fill() {
-    if (this.error || this.source.signal.aborted) return;
+    if (this.error || this.source.signal?.aborted) return;
     const last = Math.min(this.#inView.last, this.#root.rows - 1);
     for (let row = this.#inView.first; row <= last; row++) {
       const { branch, index } = this.#root.locate(row);
@@ -122,7 +121,12 @@ export class Tree {
     const busy = this.#measuring;
     if (busy.length >= MEASURES_MAX || busy.includes(branch)) return;
     busy.push(branch);
-    void this.#track(branch.read(page, true).finally(() => busy.splice(busy.indexOf(branch), 1)));
+    this.#scan(() => branch.read(page, true).finally(() => busy.splice(busy.indexOf(branch), 1)));
+  }
+
+  /** Starts a visit of many keys once the rows are drawn: browser and member often share their processors. */
+  #scan(work: () => Promise<void>) {
+    void this.#track(painted().then(work));
   }
 
   /** Shows the result of work on the branches, or its error. */

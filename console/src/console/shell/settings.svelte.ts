@@ -1,6 +1,6 @@
-// How the page looks and reacts. This is all that the console keeps in the browser.
+// How the page looks and reacts.
 
-const STORED = "tenet-console";
+import { applyLook, store, storedSettings } from "./stored.ts";
 
 export const THEMES = [
   { value: "system", text: "System" },
@@ -8,21 +8,10 @@ export const THEMES = [
   { value: "dark", text: "Dark" },
 ];
 
-export const settings = $state({ theme: "system", largePrint: false, shortcuts: true });
-
-try {
-  Object.assign(settings, JSON.parse(localStorage.getItem(STORED) ?? "{}"));
-} catch {
-  // Without storage the defaults hold.
-}
+export const settings = $state(storedSettings());
 
 /** Applies and stores the settings. */
 export function applySettings() {
-  document.documentElement.dataset.theme = settings.theme;
-  document.documentElement.dataset.print = settings.largePrint ? "large" : "normal";
-  try {
-    localStorage.setItem(STORED, JSON.stringify(settings));
-  } catch {
-    // Without storage they last as long as the page.
-  }
+  applyLook(settings);
+  store(settings);
 }
