@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeAll, expect, inject, test } from "vitest";
 import { count } from "../../src/console/ui/format.ts";
 import { launch } from "../browser.ts";
 import { BULK_KEYS } from "./data.ts";
-import { replacePages } from "./harness.ts";
+import { startProxy } from "./proxy.ts";
 
 const FIRST_SCREEN_MS_MAX = 200;
 /** Chromium draws at most 60, so this allows one late frame a second. */
@@ -28,6 +28,7 @@ const SAMPLE_MS = 250;
 const IDLE_LOAD_MAX = 0.2;
 
 let browser: Browser;
+let url = inject("url");
 const lines: string[] = [];
 const warnings = new Set<string>();
 
@@ -36,7 +37,10 @@ beforeAll(async () => {
   lines.push(
     `${count(BULK_KEYS)} keys, Chromium ${browser.version()}, ${cpus().length} × ${cpus()[0]?.model}`,
   );
-  if (process.env.PAGES) warnings.add("PAGES bypasses the network and the cache, and delays every call");
+  if (process.env.PAGES) {
+    url = await startProxy(process.env.PAGES, url);
+    warnings.add("with PAGES, a proxy delays every call");
+  }
   // The members may still be flushing the keys.
   await idle(20_000);
 });
@@ -48,22 +52,41 @@ afterAll(async () => {
   await browser.close();
 });
 
-test.each(Object.entries({ tree: TREE, "flat list": FLAT }))("first screen of the %s", async (name, hash) => {
-  const [cold, warm]: [number[], number[]] = [[], []];
+test("first screen of a text file, for comparison", async () => {
+  const times = [];
   for (let visit = 0; visit < VISITS; visit++) {
     const page = await newPage();
-    await page.addInitScript(timeFirstRows);
-    for (const times of [cold, warm]) {
+    await idle();
+    await page.goto(`${url}/lab/assets/font-licence.txt`);
+    await sleep(SAMPLE_MS);
+    const painted = await page.waitForFunction(
+      () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
+    );
+    times.push((await painted.jsonValue())!);
+    await page.close();
+  }
+  lines.push(`a text file: ${spread(times)}`);
+});
+
+test.each(Object.entries({ tree: TREE, "flat list": FLAT }))("first screen of the %s", async (name, hash) => {
+  const [cold, warm]: [Opening[], Opening[]] = [[], []];
+  for (let visit = 0; visit < VISITS; visit++) {
+    const page = await newPage();
+    await page.addInitScript(timeOpening);
+    for (const visits of [cold, warm]) {
+      // The page reports by itself, since a question would run Playwright's scripts in it while it loads.
+      const report = page.waitForEvent("console", (message) => message.type() === "info");
       await open(page, hash);
-      times.push(await page.evaluate<number>("firstRowsMs"));
+      visits.push(JSON.parse((await report).text()));
       await page.goto("about:blank");
     }
     await page.close();
   }
-  lines.push(
-    `first screen of the ${name}: ${spread(cold)} with an empty cache; ${spread(warm)} on the next visit`,
-  );
-  expect(median(cold)).toBeLessThan(FIRST_SCREEN_MS_MAX);
+  for (const [cache, visits] of Object.entries({ "empty cache": cold, "next visit": warm })) {
+    const [keys, whole] = [visits.map(({ keys }) => keys), visits.map(({ whole }) => whole)];
+    lines.push(`${name}, ${cache}: first screen ${spread(keys)}; whole page ${spread(whole)}`);
+  }
+  expect(median(cold.map(({ keys }) => keys))).toBeLessThan(FIRST_SCREEN_MS_MAX);
 });
 
 test("scrolling and memory", async () => {
@@ -100,13 +123,12 @@ test.each([
 async function newPage(): Promise<Page> {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   page.setDefaultTimeout(200_000);
-  if (process.env.PAGES) await replacePages(page.context(), process.env.PAGES);
   return page;
 }
 
 async function open(page: Page, hash: string): Promise<Page> {
   await idle();
-  await page.goto(`${inject("url")}/console/${hash}`);
+  await page.goto(`${url}/console/${hash}`);
   return page;
 }
 
@@ -121,17 +143,30 @@ async function idle(timeoutMs = 2000) {
   warnings.add("the machine was not idle before each measurement");
 }
 
-/** Runs in the page: the time from the start of the navigation until keys are on screen (Element Timing). */
-function timeFirstRows() {
+/** The times from the start of the navigation until something is on screen. */
+interface Opening {
+  /** The first keys, in the sketch or else in the tree. */
+  keys: number;
+  /** The tree of the application, which takes input. */
+  whole: number;
+}
+
+/** Runs in the page, and logs its `Opening` as Element Timing has it. */
+function timeOpening() {
   new MutationObserver((_, observer) => {
+    document.querySelector(".sketch .name")?.setAttribute("elementtiming", "sketch");
     const name = document.querySelector("[role=treeitem] .name");
-    name?.setAttribute("elementtiming", "row");
+    name?.setAttribute("elementtiming", "tree");
     if (name) observer.disconnect();
   }).observe(document, { childList: true, subtree: true });
-  const firstRowsMs = new Promise((done) =>
-    new PerformanceObserver((list) => done(list.getEntries()[0]!.startTime)).observe({ type: "element" }),
-  );
-  Object.assign(globalThis, { firstRowsMs });
+  let keys: number;
+  new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      keys ??= entry.startTime;
+      if ("identifier" in entry && entry.identifier === "tree")
+        console.info(JSON.stringify({ keys, whole: entry.startTime }));
+    }
+  }).observe({ type: "element" });
 }
 
 async function until(page: Page, selector: string): Promise<string> {
@@ -207,4 +242,4 @@ async function watchMemory() {
 
 const median = (times: number[]) => times.toSorted((a, b) => a - b)[times.length >> 1]!;
 const spread = (times: number[]) =>
-  `median ${Math.round(median(times))} ms, longest ${Math.round(Math.max(...times))} ms`;
+  `median ${Math.round(median(times))} ms (${Math.round(Math.min(...times))} to ${Math.round(Math.max(...times))})`;

@@ -94,7 +94,7 @@ export async function submit(page: Page, action: string, fields: Record<string, 
   await press(dialog, action);
 }
 
-export async function replacePages(context: BrowserContext, folder: string) {
+async function replacePages(context: BrowserContext, folder: string) {
   // A document that did not come from the network needs this to open a WebSocket to loopback.
   await context.grantPermissions(["local-network-access"]);
   await context.route("**/lab/assets/*", (route) =>
