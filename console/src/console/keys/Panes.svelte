@@ -27,9 +27,12 @@
     flex-direction: column;
     overflow: auto;
   }
-  /* The rows end above the round corners. Clipping them there would cost a mask in each frame. */
   .list {
-    padding: 0 0 var(--round);
+    padding: 0;
+  }
+  /* The rows end above the round corners. Clipping them there would cost a mask in each frame. */
+  .list:has(> :global([tabindex])) {
+    padding-bottom: var(--round);
     overflow: visible;
   }
   .head {

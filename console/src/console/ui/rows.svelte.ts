@@ -17,6 +17,8 @@ const EDGE = 5000;
 /** A move by more slots than this, while no wheel or finger scrolls, is a jump. */
 const JUMP = 50;
 const OVERSCAN = 8;
+/** Rows come and go in groups of this size, so that most frames only move what is drawn already. */
+const GROUP = 6;
 
 export class Rows {
   slots = $state.raw<number[]>([]);
@@ -37,7 +39,8 @@ export class Rows {
     // The same number of rows at any offset, so that one comes for each that goes.
     rangeExtractor: (range): number[] => {
       const fitting = Math.ceil(this.#virtualizer.scrollRect!.height / this.#height);
-      return defaultRangeExtractor({ ...range, endIndex: range.startIndex + fitting });
+      const startIndex = range.startIndex - (range.startIndex % GROUP);
+      return defaultRangeExtractor({ ...range, startIndex, endIndex: startIndex + GROUP + fitting });
     },
     estimateSize: () => this.#height,
     getScrollElement: () => this.#element,
