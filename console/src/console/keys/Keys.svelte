@@ -35,7 +35,9 @@
   let edit: Edit;
 
   const loaded: Resource<Tree> = resource((signal) =>
-    new Tree({ span: readable(prefix), separator, revision, call, signal }, prefix).load(
+    Tree.load(
+      { span: readable(prefix), separator, revision, call, signal },
+      prefix,
       untrack(() => loaded.value),
     ),
   );

@@ -68,11 +68,6 @@ export class Branch {
     return this.open.reduce((sum, branch) => sum + branch.rows, this.count);
   }
 
-  /** Whether the only child is a branch that opens by itself. */
-  get hasLoneBranch(): boolean {
-    return this.count === 1 && this.child(0)!.isBranch && this.depth < LONE_LEVELS_MAX;
-  }
-
   child(index: number): Child | undefined {
     return this.#pages.get(pageOf(index))?.[index % PAGE_CHILDREN];
   }
@@ -164,4 +159,16 @@ export class Branch {
     };
     return call(`browse/${method}`, { ...request, ...fields }, signal);
   }
+}
+
+/** Reads the root of a tree, and opens each level that has one branch and nothing else. Returns all levels. */
+export async function readTop(source: Source, prefix: Bytes): Promise<Branch[]> {
+  const levels = [new Branch(source, prefix)];
+  for (const branch of levels) {
+    await branch.read(0);
+    if (branch.count !== 1 || !branch.child(0)!.isBranch || branch.depth >= LONE_LEVELS_MAX) break;
+    branch.open = [new Branch(source, branch.child(0)!.key, { branch, index: 0 })];
+    levels.push(...branch.open);
+  }
+  return levels;
 }

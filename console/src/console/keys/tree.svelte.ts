@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../api/bytes.ts";
 import { isAbort } from "../api/errors.ts";
-import { Branch, pageOf, type Place, type Source } from "./branch.ts";
+import { Branch, pageOf, readTop, type Place, type Source } from "./branch.ts";
 import { MEASURES_MAX, READ_AHEAD_ROWS } from "../limits.ts";
 import { painted } from "../ui/painted.ts";
 
@@ -17,18 +17,18 @@ export class Tree {
   #isReading = false;
   #measuring: Branch[] = [];
 
-  constructor(source: Source, prefix: Bytes) {
+  private constructor(source: Source, root: Branch) {
     this.source = source;
-    this.#root = new Branch(source, prefix);
+    this.#root = root;
   }
 
   /** Reads the first rows, and opens the branches that are open in the tree that this one replaces. */
-  async load(before?: Tree): Promise<Tree> {
-    await this.#begin(this.#root);
-    let branch = this.#root;
-    while (branch.hasLoneBranch) branch = await this.#open({ branch, index: 0 });
-    if (before && before.#root.prefix === this.#root.prefix) await this.#reopen(this.#root, before.#root);
-    return this;
+  static async load(source: Source, prefix: Bytes, before?: Tree): Promise<Tree> {
+    const levels = await readTop(source, prefix);
+    const tree = new Tree(source, levels[0]!);
+    tree.#scan(() => levels.at(-1)!.countAll());
+    if (before && before.#root.prefix === prefix) await tree.#reopen(tree.#root, before.#root);
+    return tree;
   }
 
   get rows(): number {

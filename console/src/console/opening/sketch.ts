@@ -2,7 +2,7 @@
 
 import { parse } from "../api/bytes.ts";
 import { callAhead } from "../api/client.ts";
-import { Branch, type Child } from "../keys/branch.ts";
+import { readTop, type Branch, type Child } from "../keys/branch.ts";
 import { bytesOf, indentOf, nameOf, separatorOf } from "../keys/row.ts";
 import { under } from "../keys/span.ts";
 import { parseHash } from "../shell/address.ts";
@@ -45,16 +45,11 @@ export class Sketch {
 }
 
 /** Makes the calls with which `Tree` begins. */
-async function readBranches(params: URLSearchParams): Promise<Branch[]> {
+function readBranches(params: URLSearchParams): Promise<Branch[]> {
   const prefix = parse(params.get("prefix") ?? "");
   const revision = params.get("rev") ?? "";
   const source = { span: under(prefix), separator: separatorOf(params), revision, call: callAhead };
-  const branches = [new Branch(source, prefix)];
-  for (const branch of branches) {
-    await branch.read(0);
-    if (branch.hasLoneBranch) branches.push(new Branch(source, branch.child(0)!.key, { branch, index: 0 }));
-  }
-  return branches;
+  return readTop(source, prefix);
 }
 
 function rowsOf(branch: Branch): HTMLElement[] {
