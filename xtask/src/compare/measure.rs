@@ -72,7 +72,7 @@ impl Bench {
         let mut command = self.on_core(&self.command[..1]);
         command
             .args(["ctl", "--endpoints", &server.endpoint])
-            .args(["--dial-timeout", "60s", "--command-timeout", "300s"])
+            .args(["--dial-timeout", "60s", "--command-timeout", "20m"])
             .args(words.split_whitespace());
         Running::new(command)?.output()
     }

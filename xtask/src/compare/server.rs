@@ -19,7 +19,7 @@ pub(super) const SERVER_CORE: &str = "0";
 /// The core of the load generator.
 pub(super) const CLIENT_CORE: &str = "1";
 /// How long a server may take to become healthy, also one that gets 10 GB from its leader.
-const START_TIMEOUT: Duration = Duration::from_secs(600);
+const START_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// How long a server may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
