@@ -160,7 +160,7 @@ fn send_all(
 }
 
 fn scratch_beside(path: &Path) -> io::Result<Box<ScratchFile>> {
-    ScratchFile::create(&path.with_extension("scratch")).map(Box::new)
+    ScratchFile::create(&path.with_extension("scratch")).map(|file| Box::new(file.synced()))
 }
 
 impl Node {

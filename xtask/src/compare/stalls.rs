@@ -3,6 +3,7 @@
 //! Both run at a fixed rate, in one window of time after the other until the work is done. The
 //! worst window counts, so that a stall is not hidden by the length of the work.
 
+use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -39,6 +40,8 @@ pub(super) fn stalls(
     thread::sleep(window);
     let file = server.data().with_file_name("snapshot.db");
     let ctl = |words: &str| bench.client(&server, words).map(drop);
+    // It outlives its work, so that the removal of its files is not measured.
+    let learner = OnceLock::new();
     let works: [(&str, Work<'_>); 5] = [
         ("nothing", &|| Ok(())),
         ("a compaction, with a checkpoint of the index", &|| {
@@ -49,7 +52,8 @@ pub(super) fn stalls(
             ctl(&format!("snapshot save {}", file.display()))
         }),
         ("a member that catches up", &|| {
-            contender.add_learner(repo, &server, bench).map(drop)
+            let added = contender.add_learner(repo, &server, bench);
+            added.map(|added| drop(learner.set(added)))
         }),
     ];
     let mut measured = Vec::new();
@@ -62,6 +66,7 @@ pub(super) fn stalls(
         let _ = std::fs::remove_file(&file);
         bench.settle();
     }
+    drop(learner);
     measured.push(Measured {
         scenario: "start after kill -9, files not in memory",
         report: json!({ "findings": start_again(&mut server, bench, End::Kill)? }),

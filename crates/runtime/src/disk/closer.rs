@@ -6,19 +6,41 @@
 use std::fs::{self, File};
 use std::io;
 use std::ops::Deref;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
+use std::time::Instant;
 use tenet_base::limits::FILES_CLOSING_MAX;
+
+/// Bytes of a file that are freed at once.
+const STEP_BYTES: u64 = 8 * 1024 * 1024;
 
 static CLOSER: LazyLock<SyncSender<File>> = LazyLock::new(|| {
     let (sender, files) = sync_channel(FILES_CLOSING_MAX);
     let closer = thread::Builder::new().name("closer".to_owned());
     // Without the thread, as with a full queue, a file is closed where it is dropped.
-    let _ = closer.spawn(move || files.into_iter().for_each(drop));
+    let _ = closer.spawn(move || files.into_iter().for_each(|file| drop(shrink(&file))));
     sender
 });
+
+/// Frees the blocks of a removed file in steps, and rests after each as long as it took: while a disk
+/// discards a gigabyte at once, syncs of the log wait.
+///
+/// This fails for the files of the store, which are open only for reading. They are small, and
+/// another process may still be copying them.
+fn shrink(file: &File) -> io::Result<()> {
+    let found = file.metadata()?;
+    let mut len = found.len();
+    while found.nlink() == 0 && len > STEP_BYTES {
+        let began = Instant::now();
+        len -= STEP_BYTES;
+        file.set_len(len)?;
+        thread::sleep(began.elapsed());
+    }
+    Ok(())
+}
 
 /// A file that is closed soon after it is dropped. It must hold no lock.
 #[derive(Debug)]
@@ -46,11 +68,35 @@ impl Drop for ClosedLater {
     }
 }
 
-/// Removes a file without waiting until its blocks are free.
+/// Removes a file that nobody needs to read any more, without waiting until its blocks are free.
 ///
 /// # Errors
 /// If it cannot be removed.
 pub fn remove_large_file(path: &Path) -> io::Result<()> {
-    let _open = File::open(path).map(ClosedLater::from);
+    let _open = File::options()
+        .write(true)
+        .open(path)
+        .map(ClosedLater::from);
     fs::remove_file(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_removed_file_that_is_open_for_writing_shrinks() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
+        let (writer, reader) = (File::create(&path).unwrap(), File::open(&path).unwrap());
+        writer.set_len(3 * STEP_BYTES).unwrap();
+        let steps_left = |file: &File| {
+            let _ = shrink(file);
+            file.metadata().unwrap().len() / STEP_BYTES
+        };
+        assert_eq!(steps_left(&writer), 3);
+        fs::remove_file(path).unwrap();
+        assert_eq!(steps_left(&reader), 3);
+        assert_eq!(steps_left(&writer), 1);
+    }
 }

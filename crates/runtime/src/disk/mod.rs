@@ -32,6 +32,7 @@ use system::{
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Scratch, Token,
 };
+use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
 
 /// The part of the data directory that `--wal-dir` moves elsewhere.
 const WAL_DIR: &str = "member/wal";
@@ -365,6 +366,7 @@ impl FileReader for OpenFile {
 pub(crate) struct ScratchFile {
     file: Arc<OpenFile>,
     len_bytes: u64,
+    is_synced: bool,
 }
 
 impl ScratchFile {
@@ -381,16 +383,32 @@ impl ScratchFile {
         Ok(ScratchFile {
             file: Arc::new(OpenFile { path, file }),
             len_bytes: 0,
+            is_synced: false,
         })
+    }
+
+    /// Makes it sync in small steps. Otherwise the system writes gigabytes of it at once, and a log on
+    /// the same disk waits for them.
+    pub(crate) fn synced(self) -> Self {
+        ScratchFile {
+            is_synced: true,
+            ..self
+        }
     }
 }
 
 impl Scratch for ScratchFile {
     fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
         let offset = self.len_bytes;
-        let written = self.file.file.write_all_at(bytes, offset);
-        written.map_err(|error| disk_error("write", self.file.path.clone(), &error))?;
+        let OpenFile { path, file } = &*self.file;
+        let written = file.write_all_at(bytes, offset);
+        written.map_err(|error| disk_error("write", path.clone(), &error))?;
         self.len_bytes += bytes.len() as u64;
+        let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
+        if self.is_synced && step(self.len_bytes) > step(offset) {
+            let synced = file.sync_data();
+            synced.map_err(|error| disk_error("sync", path.clone(), &error))?;
+        }
         let reader: Arc<dyn FileReader> = Arc::clone(&self.file) as _;
         Ok((reader, offset))
     }
