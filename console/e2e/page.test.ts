@@ -154,6 +154,17 @@ test("everything can be reached with the keyboard", async () => {
   await page.context().close();
 });
 
+test("a key right after a sheet has closed is not lost", async () => {
+  const { page } = await openPage(lab, QUIET);
+  await page.keyboard.press("?");
+  await page.getByRole("dialog", { name: "Help" }).evaluate((dialog: HTMLDialogElement) => {
+    dialog.close();
+    document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "/", bubbles: true }));
+  });
+  await page.locator("input:focus").waitFor();
+  await page.context().close();
+});
+
 test("a line that is drawn splits the network", async () => {
   const { page } = await openPage(lab, QUIET);
   await page.click('[data-tool="split"]');

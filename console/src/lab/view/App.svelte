@@ -80,6 +80,9 @@
     if (link !== written) history.replaceState(null, "", (written = link));
   }
 
+  /** Asks the document: `sheet` learns of Escape only later, and a key meanwhile would be lost. */
+  const isCovered = () => document.querySelector("dialog[open]") !== null;
+
   const doors = {
     help: () => (sheet = "help"),
     lessons: () => (sheet = "lessons"),
@@ -126,7 +129,7 @@
 </script>
 
 <svelte:window
-  onkeydown={(event) => sheet === null && pressed(event, lab, doors) && event.preventDefault()}
+  onkeydown={(event) => !isCovered() && pressed(event, lab, doors) && event.preventDefault()}
   onhashchange={() => location.hash !== written && void arrive()}
 />
 
