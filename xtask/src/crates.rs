@@ -95,6 +95,11 @@ pub(crate) const PLAN: &[Plan] = &[
     ),
     impure("tls", &["dns"], "certificates, their reload and checks"),
     impure(
+        "http2",
+        &["base"],
+        "the server's side of HTTP/2: frames, header compression, flow control",
+    ),
+    impure(
         "peer",
         &["member", "dial", "tls"],
         "the transport between members: etcd's HTTP/1.1 streams, both ends",
@@ -146,7 +151,7 @@ pub(crate) const PLAN: &[Plan] = &[
     ),
     impure(
         "transport",
-        &["api", "dial", "tls"],
+        &["api", "dial", "tls", "http2"],
         "bytes to typed calls: sockets, gRPC, HTTP",
     ),
     impure(

@@ -247,13 +247,17 @@ pub const CONNECTION_PARTIAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 pub const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 /// Bytes that a client may send on one connection before the server has read them.
 pub const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// Memory that the unread frames of one connection may take in addition to their bytes: enough for
-/// a full window of the smallest messages, which have five bytes. So a fast client reaches the end
-/// of the window and waits; only a client that cuts its messages into smaller pieces is
-/// disconnected.
-pub const CONNECTION_FRAMES_BYTES_MAX: usize = CONNECTION_WINDOW_BYTES as usize / 5 * 256;
 /// Bytes that are read from a connection before its calls run.
-pub const CONNECTION_TURN_BYTES: usize = 256 * 1024;
+pub const CONNECTION_TURN_BYTES: usize = 64 * 1024;
+/// Bytes of frames that wait for the socket of a connection before further responses are queued.
+pub const CONNECTION_FRAMED_BYTES: usize = 256 * 1024;
+/// The same with the acknowledgements and resets that a client leaves unread, before nothing more is
+/// read from it.
+pub const CONNECTION_CONTROL_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// DATA frames of one connection that neither have data nor end their stream.
+pub const CONNECTION_EMPTY_FRAMES_MAX: usize = 100;
+/// Frames that the header fields of a request may be spread over.
+pub const REQUEST_HEADER_FRAMES_MAX: usize = 80;
 /// Largest header list of a request; a larger one gets status 431.
 pub const REQUEST_HEADER_BYTES_MAX: u32 = 1024 * 1024;
 /// Responses above this size are encoded and sent in pieces of about this size.
@@ -263,8 +267,6 @@ pub const RESPONSE_PIECE_BYTES: usize = 64 * 1024;
 pub const STREAM_TURN_BYTES: usize = 16 * 1024;
 /// Messages that such a stream receives or sends before it yields.
 pub const STREAM_TURN_MESSAGES: usize = 256;
-/// Streams that a client may reset before the server has accepted them.
-pub const UNSEEN_RESETS_MAX: usize = 10_000;
 /// Different `client-api-version` values that are counted separately; later ones are counted
 /// together.
 pub const CLIENT_VERSIONS_MAX: usize = 64;

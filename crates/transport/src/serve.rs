@@ -262,10 +262,8 @@ impl<B: Backend> Acceptor<B> {
             match protocol {
                 Protocol::Http2(prefix) if role.serves_grpc() => {
                     let web = (secure && role.serves_http()).then_some(http);
-                    Box::pin(serve_connection(
-                        grpc, web, connection, prefix, caller, phase,
-                    ))
-                    .await;
+                    let connection = Prefixed { prefix, connection };
+                    Box::pin(serve_connection(grpc, web, connection, caller, phase)).await;
                 }
                 Protocol::Http1(prefix) if role.serves_http() => {
                     let connection = Prefixed { prefix, connection };

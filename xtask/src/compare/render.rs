@@ -185,7 +185,7 @@ const HEAD: &str = "\
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
-The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet's own transport stands on `h2` alone, so Tenet can cost less.
+The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's.
 A run with errors shows how many operations failed, as a part of all.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.

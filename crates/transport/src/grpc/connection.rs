@@ -1,41 +1,38 @@
 //! Runs one HTTP/2 connection and all of its calls in a single task.
 //!
-//! The task works in rounds. A round accepts new requests, polls the calls that were woken and lets
-//! the HTTP/2 library write their output. Rounds are repeated until there is nothing left to do
-//! ([`LocalWaker`]). Tokio's cooperative budget would interrupt a round at an arbitrary point, so
-//! it is disabled for this task, which instead yields after [`ROUNDS_MAX`] rounds.
+//! The task works in rounds. A round reads, starts the new calls, polls those that were woken, and
+//! writes their output. Rounds are repeated until there is nothing left to do ([`LocalWaker`]).
+//! Tokio's cooperative budget would interrupt a round at an arbitrary point, so it is disabled for
+//! this task, which instead yields after [`ROUNDS_MAX`] rounds or [`TURN_CALLS_MAX`] calls.
 
 use super::budget::Budget;
-use super::dispatch;
-use super::guard::{Guarded, Traffic};
+use super::head::{Head, Rejection};
 use super::waker::LocalWaker;
+use super::web::{self, WebHead};
+use super::{dispatch, outbound};
 use crate::http::Http;
-use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use h2::server::{Connection, SendResponse};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenet_api::{Backend, Caller, Front};
 use tenet_base::limits;
+use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 
 /// Maximum number of rounds before the task yields to others.
 const ROUNDS_MAX: usize = 16;
-/// Maximum number of requests accepted in one round. It is small, because the size of the responses
-/// is known only once the calls have run.
-const ROUND_ACCEPTS_MAX: usize = 32;
-/// Maximum number of calls that end in one round, before their responses are written.
-const ROUND_ENDS_MAX: usize = 256;
-/// Maximum size of the send buffer of one stream in the HTTP/2 library.
-const STREAM_SEND_BYTES_MAX: usize = 256 * 1024;
-/// Maximum size of a received frame, the default of HTTP/2.
-const FRAME_BYTES: u32 = 16 * 1024;
+/// Calls that may start or end before their output is written and the task yields.
+const TURN_CALLS_MAX: usize = 512;
+/// Maximum number of calls that start before they are polled. It is small, because the size of the
+/// responses is known only once the calls have run.
+const STARTS_MAX: usize = 32;
+/// Time for the last frames of a connection to leave.
+const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 /// The phases of a shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,26 +80,18 @@ pub(crate) struct Server<B> {
     pub options: GrpcOptions,
 }
 
-/// The client of a connection, and the memory it uses.
-pub(super) struct Client {
-    /// Its address, certificate and API version.
-    pub caller: Arc<Caller>,
-    /// Bytes of incomplete requests.
-    pub partial: Arc<Budget>,
-    /// Bytes of responses that are not sent yet.
-    pub unsent: Arc<Budget>,
-    traffic: Arc<Traffic>,
-}
-
 /// The state that the calls of one connection share.
 ///
 /// Each call has one reference to it. Only the task of the connection changes the reference count;
 /// a count shared by all connections would move between the caches of the cores.
 pub(super) struct Link<B> {
     pub server: Arc<Server<B>>,
-    pub client: Arc<Client>,
+    /// The client's address, certificate and API version.
+    pub caller: Arc<Caller>,
+    /// Bytes of incomplete requests.
+    pub partial: Arc<Budget>,
     /// Serves requests that are not gRPC, if the connection may have them.
-    pub web: Option<Arc<Http<B>>>,
+    web: Option<Arc<Http<B>>>,
 }
 
 /// Serves a connection until it ends, the client violates a limit or the server stops. Requests
@@ -111,13 +100,12 @@ pub(crate) async fn serve_connection<B: Backend, S>(
     server: Arc<Server<B>>,
     web: Option<Arc<Http<B>>>,
     socket: S,
-    prefix: Bytes,
     caller: Caller,
     phase: watch::Receiver<Phase>,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send,
 {
-    run(server, web, socket, prefix, caller, phase, dispatch::serve).await;
+    run(server, web, socket, caller, phase, dispatch::serve).await;
 }
 
 /// Like [`serve_connection`], but runs each call with `serve`.
@@ -125,120 +113,122 @@ pub(super) async fn run<B: Backend, S, C>(
     server: Arc<Server<B>>,
     web: Option<Arc<Http<B>>>,
     socket: S,
-    prefix: Bytes,
     caller: Caller,
     mut phase: watch::Receiver<Phase>,
-    serve: impl Fn(Arc<Link<B>>, http::Request<h2::RecvStream>, SendResponse<Bytes>) -> C,
+    serve: impl Fn(Arc<Link<B>>, Head, RequestBody, Responder) -> C,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send,
     C: Future<Output = ()>,
 {
-    let traffic = Arc::new(Traffic::default());
-    let options = &server.options.clone();
-    let guarded = Guarded::new(socket, prefix, options.ping_interval_min, traffic.clone());
-    let handshake = builder(options).handshake::<_, Bytes>(guarded);
-    let preface = Duration::from_secs(limits::CONNECTION_PREFACE_SECONDS);
-    let Ok(Ok(connection)) = timeout(preface, handshake).await else {
-        return;
-    };
-    let client = Arc::new(Client {
-        caller: Arc::new(caller),
-        partial: Arc::default(),
-        unsent: Arc::default(),
-        traffic: traffic.clone(),
-    });
     let link = Arc::new(Link {
         server,
-        client: client.clone(),
+        caller: Arc::new(caller),
+        partial: Arc::default(),
         web,
     });
-    let serve = |request, respond| serve(link.clone(), request, respond);
-    let keepalive = Keepalive::new(options, traffic);
-    let mut driver = Driver::new(connection, client.clone(), keepalive, serve);
+    let mut driver = Driver::new(socket, link, serve);
     let driving = async {
         loop {
             tokio::select! {
                 biased;
-                () = poll_fn(|cx| driver.poll(cx)) => return,
+                closes = poll_fn(|cx| driver.poll(cx)) => return closes,
                 changed = phase.changed() => {
                     let now = changed.map_or(Phase::Abort, |()| *phase.borrow_and_update());
                     match now {
                         Phase::Serve => {}
-                        Phase::Drain => driver.connection.graceful_shutdown(),
-                        Phase::Abort => return,
+                        Phase::Drain => driver.connection.drain(),
+                        Phase::Abort => return Close::AtOnce,
                     }
                 }
             }
         }
     };
-    tokio::task::coop::unconstrained(driving).await;
+    if tokio::task::coop::unconstrained(driving).await == Close::InOrder {
+        driver.calls.clear();
+        // The client may have gone, or not read.
+        let _ = Box::pin(timeout(CLOSE_TIME, driver.connection.close())).await;
+    }
 }
 
-fn builder(options: &GrpcOptions) -> h2::server::Builder {
-    let mut builder = h2::server::Builder::new();
-    builder
-        .initial_window_size(limits::STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES)
-        .max_frame_size(FRAME_BYTES)
-        .max_header_list_size(limits::REQUEST_HEADER_BYTES_MAX)
-        .max_concurrent_streams(options.streams_max.min(limits::STREAMS_PER_CONNECTION_MAX))
-        .max_pending_accept_reset_streams(limits::UNSEEN_RESETS_MAX)
-        .data_frame_budget(limits::CONNECTION_FRAMES_BYTES_MAX)
-        // The library counts these resets over the whole life of a connection, so any limit would
-        // end a long-lived one: each request that is rejected before it is complete may cause a
-        // reset. The memory of such a stream is freed when its call ends.
-        .max_local_error_reset_streams(None)
-        .max_send_buffer_size(STREAM_SEND_BYTES_MAX);
-    builder
+/// How the socket of a connection is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Close {
+    AtOnce,
+    /// After its last frames.
+    InOrder,
+}
+
+/// A request that waits to be started.
+enum Request {
+    Call(Head),
+    Rejected(Box<Rejection>),
+    Web(Result<Box<WebHead>, Reason>),
+}
+
+impl<B> Link<B> {
+    fn read(&self, head: &RequestHead) -> Request {
+        if self.web.is_some() && !web::is_grpc(head) {
+            return Request::Web(WebHead::read(head, &self.partial).map(Box::new));
+        }
+        let line = (head.method(), head.path());
+        Head::read(line, head.fields(), &self.caller).map_or_else(Request::Rejected, Request::Call)
+    }
 }
 
 /// Runs the rounds. `C` is the future of one call.
-struct Driver<S, C, F> {
-    connection: Connection<Guarded<S>, Bytes>,
+struct Driver<B, S, C, F> {
+    connection: Connection<S, Request>,
     calls: FuturesUnordered<C>,
-    client: Arc<Client>,
+    link: Arc<Link<B>>,
     keepalive: Keepalive,
     serve: F,
     local: Arc<LocalWaker>,
     waker: Waker,
+    /// Calls that have started or ended in this poll of the task.
+    turn_calls: usize,
 }
 
-impl<S, C, F> Driver<S, C, F>
+impl<B, S, C, F> Driver<B, S, C, F>
 where
+    B: Backend,
     S: AsyncRead + AsyncWrite + Unpin,
     C: Future<Output = ()>,
-    F: Fn(http::Request<h2::RecvStream>, SendResponse<Bytes>) -> C,
+    F: Fn(Arc<Link<B>>, Head, RequestBody, Responder) -> C,
 {
-    fn new(
-        connection: Connection<Guarded<S>, Bytes>,
-        client: Arc<Client>,
-        keepalive: Keepalive,
-        serve: F,
-    ) -> Self {
+    fn new(socket: S, link: Arc<Link<B>>, serve: F) -> Self {
+        let options = &link.server.options;
+        let of_http2 = tenet_http2::Options {
+            streams_max: options.streams_max.min(limits::STREAMS_PER_CONNECTION_MAX),
+            ping_interval_min: options.ping_interval_min,
+        };
         let local = Arc::new(LocalWaker::default());
-        let waker = Waker::from(local.clone());
         Driver {
-            connection,
+            connection: Connection::new(socket, &of_http2),
             calls: FuturesUnordered::new(),
-            client,
-            keepalive,
+            keepalive: Keepalive::new(options),
+            link,
             serve,
+            waker: Waker::from(local.clone()),
             local,
-            waker,
+            turn_calls: 0,
         }
     }
 
     /// Ready when the connection has ended.
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Close> {
         let waker = self.waker.clone();
         let mut inner = Context::from_waker(&waker);
+        self.turn_calls = 0;
         for _ in 0..ROUNDS_MAX {
             self.local.begin(cx.waker());
-            if self.round(&mut inner).is_ready() {
-                return Poll::Ready(());
+            if let Poll::Ready(close) = self.round(&mut inner) {
+                return Poll::Ready(close);
             }
             if self.local.try_end() {
                 return Poll::Pending;
+            }
+            if self.turn_calls >= TURN_CALLS_MAX {
+                break;
             }
         }
         self.local.end();
@@ -246,87 +236,97 @@ where
         Poll::Pending
     }
 
-    fn round(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if self.poll_accept(cx).is_ready() {
-            return Poll::Ready(());
-        }
-        if let Poll::Ready(lost) = self.keepalive.poll(&mut self.connection, cx) {
-            tracing::debug!(remote = self.client.caller.address, "{lost}");
-            return Poll::Ready(());
-        }
-        let behind = self.is_behind();
-        for ended in 0..=ROUND_ENDS_MAX {
-            match self.calls.poll_next_unpin(cx) {
-                Poll::Ready(Some(())) if ended < ROUND_ENDS_MAX => {
-                    self.client
-                        .traffic
-                        .open_calls
-                        .fetch_sub(1, Ordering::Relaxed);
-                }
-                Poll::Ready(Some(())) => {
-                    self.client
-                        .traffic
-                        .open_calls
-                        .fetch_sub(1, Ordering::Relaxed);
-                    // More calls may be ready, but these responses are written first.
-                    cx.waker().wake_by_ref();
-                }
-                Poll::Ready(None) | Poll::Pending => break,
+    fn round(&mut self, cx: &mut Context<'_>) -> Poll<Close> {
+        // The socket is read again only after all requests that were read before have started, which
+        // slows a client that is faster than the server. But one that is behind with its responses
+        // has to be heard when it enlarges its windows.
+        let reads = !self.connection.has_requests() || self.is_behind();
+        if reads {
+            let read = self.connection.poll_read(cx, |head| self.link.read(head));
+            if let Poll::Ready(ended) = read {
+                return Poll::Ready(self.close(&ended));
             }
         }
-        if behind && !self.is_behind() {
-            // Calls ended without sending their responses, so waiting requests can be accepted.
+        if self.keepalive.poll(&mut self.connection, cx).is_ready() {
+            let text = "client did not respond to a ping; closing the connection";
+            tracing::debug!(remote = self.link.caller.address, "{text}");
+            return Poll::Ready(Close::AtOnce);
+        }
+        self.run_calls(cx);
+        let written = self.connection.poll_write(cx);
+        if !reads || self.may_start() {
             cx.waker().wake_by_ref();
         }
-        Poll::Pending
+        written.map(|ended| self.close(&ended))
     }
 
-    /// Whether so many bytes of responses are unsent that no further calls are accepted.
+    fn close(&self, ended: &Ended) -> Close {
+        match ended {
+            Ended::Io(_) => Close::AtOnce,
+            Ended::Closed | Ended::Drained => Close::InOrder,
+            Ended::Violation(error) => {
+                let text = "client violated HTTP/2; closing the connection";
+                tracing::debug!(remote = self.link.caller.address, %error, "{text}");
+                Close::InOrder
+            }
+        }
+    }
+
+    /// Whether so many bytes of responses are unsent that no further calls start.
     fn is_behind(&self) -> bool {
-        self.client.unsent.used() > limits::CONNECTION_UNSENT_BYTES_MAX
+        self.connection.unsent_bytes() > limits::CONNECTION_UNSENT_BYTES_MAX
     }
 
-    /// Accepts new requests, unless the client does not read its responses. In any case the library
-    /// reads and writes.
-    ///
-    /// The socket is read again only after all requests that were read before are accepted. This
-    /// slows a client that opens and resets calls faster than they can be accepted.
-    fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        for _ in 0..ROUND_ACCEPTS_MAX {
-            if self.is_behind() {
-                // Window updates may be among the frames to read.
-                self.client.traffic.turn.renew(cx);
-                if self.connection.poll_closed(cx).is_ready() {
-                    return Poll::Ready(());
-                }
-                if self.is_behind() {
-                    return Poll::Pending;
+    fn may_start(&self) -> bool {
+        self.connection.has_requests() && !self.is_behind()
+    }
+
+    /// Starts calls and polls them, until none has anything to do or the turn is over.
+    fn run_calls(&mut self, cx: &mut Context<'_>) {
+        while self.turn_calls < TURN_CALLS_MAX {
+            if self.may_start() {
+                self.start_calls();
+            }
+            while let Poll::Ready(Some(())) = self.calls.poll_next_unpin(cx) {
+                self.turn_calls += 1;
+                if self.turn_calls >= TURN_CALLS_MAX {
+                    // More calls may be ready, but these responses are written first.
+                    return cx.waker().wake_by_ref();
                 }
             }
-            match self.connection.poll_accept(cx) {
-                Poll::Ready(Some(Ok((request, respond)))) => {
-                    self.client
-                        .traffic
-                        .open_calls
-                        .fetch_add(1, Ordering::Relaxed);
-                    self.calls.push((self.serve)(request, respond));
-                }
-                Poll::Ready(Some(Err(_)) | None) => return Poll::Ready(()),
-                Poll::Pending => {
-                    self.client.traffic.turn.renew(cx);
-                    return Poll::Pending;
-                }
+            if !self.may_start() {
+                return;
             }
         }
         cx.waker().wake_by_ref();
-        Poll::Pending
+    }
+
+    fn start_calls(&mut self) {
+        for _ in 0..STARTS_MAX {
+            let Some((request, body, mut responder)) = self.connection.accept() else {
+                return;
+            };
+            self.turn_calls += 1;
+            match request {
+                Request::Call(head) => {
+                    let call = (self.serve)(self.link.clone(), head, body, responder);
+                    self.calls.push(call);
+                }
+                Request::Rejected(rejection) => outbound::reject(responder, &rejection),
+                Request::Web(Err(reason)) => responder.reset(reason),
+                Request::Web(Ok(head)) => {
+                    if let Some(web) = self.link.web.clone() {
+                        let caller = self.link.caller.clone();
+                        tokio::spawn(web::answer(web, caller, head, body, responder));
+                    }
+                }
+            }
+        }
     }
 }
 
 /// Pings a client that sends nothing, and detects that it is gone.
 struct Keepalive {
-    ping_pong: Option<h2::PingPong>,
-    traffic: Arc<Traffic>,
     interval: Duration,
     timeout: Duration,
     timer: Option<Pin<Box<Sleep>>>,
@@ -337,15 +337,13 @@ struct Keepalive {
 }
 
 impl Keepalive {
-    fn new(options: &GrpcOptions, traffic: Arc<Traffic>) -> Keepalive {
+    fn new(options: &GrpcOptions) -> Keepalive {
         let interval = options.keepalive_interval;
         let timer = (!interval.is_zero())
             .then(|| Instant::now().checked_add(interval))
             .flatten()
             .map(|at| Box::pin(sleep_until(at)));
         Keepalive {
-            ping_pong: None,
-            traffic,
             interval,
             timeout: options.keepalive_timeout,
             timer,
@@ -354,12 +352,8 @@ impl Keepalive {
         }
     }
 
-    /// Ready, with a text for the log, when the client did not respond in time.
-    fn poll<S>(
-        &mut self,
-        connection: &mut Connection<S, Bytes>,
-        cx: &mut Context<'_>,
-    ) -> Poll<&'static str>
+    /// Ready when the client did not respond in time.
+    fn poll<S>(&mut self, connection: &mut Connection<S, Request>, cx: &mut Context<'_>) -> Poll<()>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -367,32 +361,19 @@ impl Keepalive {
             return Poll::Pending;
         };
         while timer.as_mut().poll(cx).is_ready() {
-            let reads = self.traffic.reads.load(Ordering::Relaxed);
+            let reads = connection.reads();
             let silent = reads == std::mem::replace(&mut self.seen, reads);
             if silent && self.pinged {
-                return Poll::Ready("client did not respond to a ping; closing the connection");
+                return Poll::Ready(());
             }
             self.pinged = silent;
-            let wait = if silent { self.timeout } else { self.interval };
             if silent {
-                if self.ping_pong.is_none() {
-                    self.ping_pong = connection.ping_pong();
-                }
-                if let Some(ping_pong) = &mut self.ping_pong {
-                    // This fails if a ping is pending or the connection has ended. Both are handled
-                    // elsewhere.
-                    let _ = ping_pong.send_ping(h2::Ping::opaque());
-                    // The response is counted as a read. It has to be taken before the next ping
-                    // can be sent.
-                    let _ = ping_pong.poll_pong(cx);
-                    // The connection sends the ping when it is polled again.
-                    cx.waker().wake_by_ref();
-                }
-            } else if let Some(ping_pong) = &mut self.ping_pong {
-                let _ = ping_pong.poll_pong(cx);
+                connection.ping();
             }
+            let wait = if silent { self.timeout } else { self.interval };
             let Some(at) = Instant::now().checked_add(wait) else {
-                return Poll::Pending;
+                self.timer = None;
+                break;
             };
             timer.as_mut().reset(at);
         }

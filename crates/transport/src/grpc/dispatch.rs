@@ -5,12 +5,10 @@
 
 use super::connection::Link;
 use super::exchange::{Exchange, open, race};
+use super::head::Head;
 use super::long::Wrapping;
 use super::sides::{Incoming, Outgoing};
-use super::{keep_alive, watch, web};
-use bytes::Bytes;
-use h2::RecvStream;
-use h2::server::SendResponse;
+use super::{keep_alive, watch};
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -19,19 +17,16 @@ use tenet_api::{
     RangeAnswer, RangeChunks as _, ServerStream, Status, Unary, VisitServerStream, VisitUnary,
     visit_server_stream, visit_unary,
 };
+use tenet_http2::{RequestBody, Responder};
 
-/// Serves one request.
+/// Serves one call.
 pub(super) async fn serve<B: Backend>(
     link: Arc<Link<B>>,
-    request: http::Request<RecvStream>,
-    respond: SendResponse<Bytes>,
+    head: Head,
+    body: RequestBody,
+    responder: Responder,
 ) {
-    let Some((request, respond)) = web::divert_http(&link, request, respond) else {
-        return;
-    };
-    let Some(mut exchange) = open(&link, request, respond) else {
-        return;
-    };
+    let mut exchange = open(&link, head, body, responder);
     run(&link.server.front, &mut exchange).await;
 }
 
@@ -179,7 +174,7 @@ mod tests {
     use super::*;
     use crate::fake::Fake;
 
-    fn future_bytes<A, B, C, F: Future>(_: fn(A, B, C) -> F) -> usize {
+    fn future_bytes<A, B, C, D, F: Future>(_: fn(A, B, C, D) -> F) -> usize {
         size_of::<F>()
     }
 

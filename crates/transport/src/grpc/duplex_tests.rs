@@ -138,13 +138,12 @@ async fn client(source: &Arc<Source>, stream_window: u32, window: u32) -> Client
         },
     });
     let source = source.clone();
-    let serve = move |link: Arc<Link<Fake>>, request, respond| {
+    let serve = move |link: Arc<Link<Fake>>, head, body, responder| {
         let source = source.clone();
         async move {
-            if let Some(mut exchange) = exchange::open(&link, request, respond) {
-                let numbers = |_: &Call, _: &tenet_api::Record<'_>| Numbers::new(&source);
-                Box::pin(exchange.run_session(&link.server.front, numbers)).await;
-            }
+            let mut exchange = exchange::open(&link, head, body, responder);
+            let numbers = |_: &Call, _: &tenet_api::Record<'_>| Numbers::new(&source);
+            Box::pin(exchange.run_session(&link.server.front, numbers)).await;
         }
     };
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
@@ -154,7 +153,6 @@ async fn client(source: &Arc<Source>, stream_window: u32, window: u32) -> Client
             server,
             None,
             theirs,
-            Bytes::new(),
             tenet_api::Caller::default(),
             phases,
             serve,

@@ -7,13 +7,11 @@
 
 use super::connection::Link;
 use super::frames;
-use super::head::{Encoding, Head, Metadata};
-use super::inbound::{Inbound, unknown_encoding};
-use super::outbound::{Outbound, reject};
+use super::head::{CallMetadata, Encoding, Head};
+use super::inbound::Inbound;
+use super::outbound::Outbound;
 use super::sides::{Gone, Incoming, Outgoing, Received};
 use bytes::Bytes;
-use h2::RecvStream;
-use h2::server::SendResponse;
 use prost::Message;
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -22,6 +20,7 @@ use std::task::Poll;
 use tenet_api::{
     Backend, Call, Caller, Front, Kind, LeaderLoss, Method, Origin, Record, Rpc, Status, Steps,
 };
+use tenet_http2::{RequestBody, Responder};
 use tenet_proto::Code;
 use tokio::time::{Instant, sleep_until};
 
@@ -35,51 +34,32 @@ pub(crate) struct Exchange<'a, I = Inbound, O = Outbound> {
     pub(super) inbound: I,
     pub(super) outbound: O,
     /// The header `client-api-version`.
-    api_version: Option<http::HeaderValue>,
+    api_version: Option<Box<[u8]>>,
     /// Whether the client requires a leader (`hasleader`).
     requires_leader: bool,
 }
 
-/// Starts a call. `None` if the request was rejected because of its headers.
-pub(super) fn open<'a, B: Backend>(
-    link: &'a Link<B>,
-    request: http::Request<RecvStream>,
-    mut respond: SendResponse<Bytes>,
-) -> Option<Exchange<'a>> {
-    let Link { server, client, .. } = link;
-    let (parts, body) = request.into_parts();
-    let head = match Head::read(&parts.method, &parts.headers) {
-        Ok(head) => head,
-        Err(rejection) => {
-            reject(&mut respond, &rejection);
-            return None;
-        }
-    };
+/// Starts a call of a gRPC client.
+#[inline]
+pub(super) fn open<B: Backend>(
+    link: &Link<B>,
+    head: Head,
+    body: RequestBody,
+    responder: Responder,
+) -> Exchange<'_> {
+    let Link { server, caller, .. } = link;
     let gzip = head.encoding == Encoding::Gzip;
-    let mut outbound = Outbound::new(respond, head.content_type, gzip, &client.unsent);
-    let path = parts.uri.path_and_query().map_or("", |path| path.as_str());
-    let method = match Method::route(path) {
-        Ok(method) => method,
-        Err(status) => {
-            outbound.finish(&status);
-            return None;
-        }
-    };
-    if let Encoding::Other(name) = &head.encoding {
-        outbound.finish(&unknown_encoding(name));
-        return None;
-    }
+    let outbound = Outbound::new(responder, head.content_type, gzip);
     let message_bytes_max = server.options.message_bytes_max;
-    let inbound = Inbound::new(body, head.encoding, message_bytes_max, &client.partial);
-    Some(Exchange::new(
+    let inbound = Inbound::new(body, head.encoding, message_bytes_max, &link.partial);
+    Exchange::new(
         &server.front,
-        method,
-        client.caller.clone(),
-        head.timeout
-            .and_then(|timeout| Instant::now().checked_add(timeout)),
-        &head.metadata,
+        head.method,
+        caller.clone(),
+        head.deadline,
+        head.metadata,
         (inbound, outbound),
-    ))
+    )
 }
 
 impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
@@ -89,24 +69,24 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
         method: Method,
         caller: Arc<Caller>,
         deadline: Option<Instant>,
-        metadata: &Metadata<'_>,
+        metadata: CallMetadata,
         (inbound, outbound): (I, O),
     ) -> Exchange<'a, I, O> {
         Exchange {
             call: Call {
                 method,
-                credentials: metadata.credentials(&caller),
+                credentials: metadata.credentials,
                 caller,
                 deadline,
-                trace: metadata.trace().map(Box::new),
+                trace: metadata.trace,
                 origin: Origin::Client,
                 steps: Steps::default(),
             },
             record: front.record(method),
             inbound,
             outbound,
-            api_version: metadata.api_version().cloned(),
-            requires_leader: metadata.requires_leader(),
+            api_version: metadata.api_version,
+            requires_leader: metadata.requires_leader,
         }
     }
 
@@ -115,7 +95,7 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
     }
 
     fn admit<B: Backend>(&self, front: &Front<B>) -> Result<(), Status> {
-        let api_version = self.api_version.as_ref().map(http::HeaderValue::as_bytes);
+        let api_version = self.api_version.as_deref();
         front.admit(&self.call, api_version, self.requires_leader)
     }
 

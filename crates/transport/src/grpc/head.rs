@@ -2,108 +2,141 @@
 //!
 //! The checks have grpc-go's order, since a request that fails several gets the error of the first.
 
-use http::{HeaderMap, HeaderValue, Method, StatusCode};
+use http::StatusCode;
+use std::borrow::Cow;
 use std::time::Duration;
-use tenet_api::{Caller, Credentials, Status, TraceContext};
+use tenet_api::{Caller, Credentials, Method, Status, TraceContext};
 use tenet_proto::Code;
+use tokio::time::Instant;
 
 /// The parsed headers.
 #[derive(Debug)]
-pub(super) struct Head<'a> {
-    /// The content type of the response: that of the request, in the form that grpc-go gives it.
-    pub content_type: HeaderValue,
+pub(super) struct Head {
+    pub method: Method,
+    pub content_type: ContentType,
     /// The compression of the client's messages.
     pub encoding: Encoding,
-    /// The client's timeout.
-    pub timeout: Option<Duration>,
-    /// The metadata.
-    pub metadata: Metadata<'a>,
+    /// When the client's timeout ends.
+    pub deadline: Option<Instant>,
+    pub metadata: CallMetadata,
 }
 
-/// The metadata of a call that the server looks at.
+/// The metadata of a call that the server looks at, as the client sent it.
 #[derive(Debug, Default)]
 pub(crate) struct Metadata<'a> {
-    leader: Option<&'a HeaderValue>,
-    api_version: Option<&'a HeaderValue>,
-    trace: Option<&'a HeaderValue>,
-    token: Option<&'a HeaderValue>,
-    authorization: Option<&'a HeaderValue>,
+    leader: Option<&'a [u8]>,
+    api_version: Option<&'a [u8]>,
+    trace: Option<&'a [u8]>,
+    token: Option<&'a [u8]>,
+    authorization: Option<&'a [u8]>,
+}
+
+/// The same, parsed.
+#[derive(Debug)]
+pub(crate) struct CallMetadata {
+    /// Whether the client requires a leader (`hasleader`).
+    pub requires_leader: bool,
+    /// The header `client-api-version`.
+    pub api_version: Option<Box<[u8]>>,
+    pub trace: Option<Box<TraceContext>>,
+    pub credentials: Credentials,
 }
 
 impl<'a> Metadata<'a> {
     /// Adds a value. Of several with the same name, the first counts.
-    pub(crate) fn add(&mut self, name: &str, value: &'a HeaderValue) {
+    #[inline]
+    pub(crate) fn add(&mut self, name: &[u8], value: &'a [u8]) {
         let place = match name {
-            "hasleader" => &mut self.leader,
-            "client-api-version" => &mut self.api_version,
-            "traceparent" => &mut self.trace,
-            "token" => &mut self.token,
-            "authorization" => &mut self.authorization,
+            b"hasleader" => &mut self.leader,
+            b"client-api-version" => &mut self.api_version,
+            b"traceparent" => &mut self.trace,
+            b"token" => &mut self.token,
+            b"authorization" => &mut self.authorization,
             _ => return,
         };
         place.get_or_insert(value);
     }
 
-    /// Whether the client requires a leader.
-    pub(crate) fn requires_leader(&self) -> bool {
-        self.leader.is_some_and(|value| value == "true")
+    /// Parses the values. A token may begin with `Bearer `.
+    pub(crate) fn parse(&self, caller: &Caller) -> CallMetadata {
+        let token = self.token.or(self.authorization);
+        let token = token.map(|value| value.strip_prefix(b"Bearer ").unwrap_or(value));
+        CallMetadata {
+            requires_leader: self.leader == Some(b"true"),
+            api_version: self.api_version.map(Box::from),
+            trace: self.trace.and_then(TraceContext::parse).map(Box::new),
+            credentials: token.map_or(Credentials::Connection, |token| {
+                Credentials::Token(caller.token(token))
+            }),
+        }
+    }
+}
+
+/// The content type of a response: that of the request, in the form that grpc-go gives it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum ContentType {
+    Plain,
+    /// With this after a plus sign.
+    Subtype(Box<[u8]>),
+}
+
+const GRPC: &[u8] = b"application/grpc";
+
+impl ContentType {
+    /// Accepts `application/grpc`, alone or followed by `+subtype` or `;subtype`, in lower case.
+    fn parse(given: &[u8]) -> Result<ContentType, Box<Rejection>> {
+        match given.strip_prefix(GRPC) {
+            Some(b"") => Ok(ContentType::Plain),
+            Some([b'+' | b';', subtype @ ..]) => Ok(ContentType::Subtype(subtype.into())),
+            _ => Err(reject(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                Code::InvalidArgument,
+                format!("invalid gRPC request content-type {:?}", text(given)),
+            )),
+        }
     }
 
-    /// The version of the client's API.
-    pub(crate) fn api_version(&self) -> Option<&'a HeaderValue> {
-        self.api_version
-    }
-
-    /// The client's trace.
-    pub(crate) fn trace(&self) -> Option<TraceContext> {
-        let value = self.trace?;
-        TraceContext::parse(value.as_bytes())
-    }
-
-    /// The client's token, if it sent one. It may begin with `Bearer `.
-    pub(crate) fn credentials(&self, caller: &Caller) -> Credentials {
-        let Some(value) = self.token.or(self.authorization) else {
-            return Credentials::default();
-        };
-        let value = value.as_bytes();
-        let token = value.strip_prefix(b"Bearer ").unwrap_or(value);
-        Credentials::Token(caller.token(token))
+    pub(super) fn text(&self) -> Vec<u8> {
+        match self {
+            ContentType::Plain => GRPC.to_vec(),
+            ContentType::Subtype(subtype) => [GRPC, b"+", subtype].concat(),
+        }
     }
 }
 
 /// The compression of messages.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Encoding {
     /// None.
     Identity,
     /// gzip, which the response then uses too.
     Gzip,
-    /// An encoding that the server does not support.
-    Other(HeaderValue),
 }
 
-/// An error response because of the headers, sent before the method is checked.
+/// An error response because of the headers.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Rejection {
     pub http: StatusCode,
+    pub content_type: ContentType,
     pub status: Status,
 }
 
-const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
-
-impl Head<'_> {
-    /// Parses the headers of a request.
-    pub(super) fn read<'a>(method: &Method, headers: &'a HeaderMap) -> Result<Head<'a>, Rejection> {
-        // There are only a few headers, so one pass over them is faster than a lookup of each name.
+impl Head {
+    /// Parses the headers of a request, with the values of `:method` and `:path`.
+    pub(super) fn read<'a>(
+        (verb, path): (&[u8], &[u8]),
+        fields: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+        caller: &Caller,
+    ) -> Result<Head, Box<Rejection>> {
         let [mut given_type, mut given_encoding, mut given_timeout] = [None; 3];
         let mut metadata = Metadata::default();
         let mut hosts = 0;
-        for (name, value) in headers {
-            match name.as_str() {
-                "content-type" => given_type = Some(value),
-                "grpc-encoding" => given_encoding = Some(value),
-                "grpc-timeout" => given_timeout = Some(value),
-                "host" => hosts += 1,
+        for (name, value) in fields {
+            match name {
+                b"content-type" => given_type = Some(value),
+                b"grpc-encoding" => given_encoding = Some(value),
+                b"grpc-timeout" => given_timeout = Some(value),
+                b"host" => hosts += 1,
                 name => metadata.add(name, value),
             }
         }
@@ -117,85 +150,85 @@ impl Head<'_> {
                 ),
             ));
         }
-        let head = Head {
-            content_type: content_type(given_type)?,
-            encoding: encoding(given_encoding),
-            timeout: timeout(given_timeout)?,
-            metadata,
-        };
-        if method != Method::POST {
+        let content_type = ContentType::parse(given_type.unwrap_or_default())?;
+        let timeout = given_timeout.map(timeout).transpose()?;
+        if verb != b"POST" {
+            let verb = text(verb);
             return Err(reject(
                 StatusCode::METHOD_NOT_ALLOWED,
                 Code::Internal,
-                format!("Received a HEADERS frame with :method \"{method}\" which should be POST"),
+                format!("Received a HEADERS frame with :method \"{verb}\" which should be POST"),
             ));
         }
-        if head.timeout == Some(Duration::ZERO) {
-            return Err(Rejection {
-                http: StatusCode::OK,
-                status: Status::DEADLINE,
-            });
+        if timeout == Some(Duration::ZERO) {
+            return Err(fail(ContentType::Plain, Status::DEADLINE));
         }
-        Ok(head)
+        let method =
+            str::from_utf8(path).map_or_else(|_| Method::route(&text(path)), Method::route);
+        let known = method.and_then(|method| Ok((method, encoding(given_encoding)?)));
+        match known {
+            Ok((method, encoding)) => Ok(Head {
+                method,
+                content_type,
+                encoding,
+                deadline: timeout.and_then(|timeout| Instant::now().checked_add(timeout)),
+                metadata: metadata.parse(caller),
+            }),
+            Err(status) => Err(fail(content_type, status)),
+        }
     }
 }
 
-fn reject(http: StatusCode, code: Code, text: String) -> Rejection {
-    Rejection {
+/// The rejection of a request that is not gRPC as it should be.
+fn reject(http: StatusCode, code: Code, text: String) -> Box<Rejection> {
+    Box::new(Rejection {
         http,
+        content_type: ContentType::Plain,
         status: Status::new(code, text),
-    }
+    })
 }
 
-fn text(value: &HeaderValue) -> String {
-    String::from_utf8_lossy(value.as_bytes()).into_owned()
+/// The rejection of a proper call.
+fn fail(content_type: ContentType, status: Status) -> Box<Rejection> {
+    Box::new(Rejection {
+        http: StatusCode::OK,
+        content_type,
+        status,
+    })
 }
 
-/// Accepts `application/grpc`, alone or followed by `+subtype` or `;subtype`, in lower case.
-fn content_type(value: Option<&HeaderValue>) -> Result<HeaderValue, Rejection> {
-    let given = value.map_or(&b""[..], HeaderValue::as_bytes);
-    match given.strip_prefix(b"application/grpc") {
-        Some(b"") => return Ok(GRPC),
-        Some([b'+' | b';', subtype @ ..]) => {
-            let full = [b"application/grpc+", subtype].concat();
-            return Ok(HeaderValue::from_bytes(&full).unwrap_or(GRPC));
-        }
-        _ => {}
-    }
-    Err(reject(
-        StatusCode::UNSUPPORTED_MEDIA_TYPE,
-        Code::InvalidArgument,
-        format!(
-            "invalid gRPC request content-type {:?}",
-            value.map_or_else(String::new, text)
-        ),
-    ))
+fn text(value: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(value)
 }
 
-fn encoding(value: Option<&HeaderValue>) -> Encoding {
-    match value.map(HeaderValue::as_bytes) {
-        None | Some(b"" | b"identity") => Encoding::Identity,
-        Some(b"gzip") => Encoding::Gzip,
-        Some(_) => value.cloned().map_or(Encoding::Identity, Encoding::Other),
+fn encoding(value: Option<&[u8]>) -> Result<Encoding, Status> {
+    match value {
+        None | Some(b"" | b"identity") => Ok(Encoding::Identity),
+        Some(b"gzip") => Ok(Encoding::Gzip),
+        Some(name) => Err(Status::new(
+            Code::Unimplemented,
+            format!(
+                "grpc: Decompressor is not installed for grpc-encoding {:?}",
+                text(name)
+            ),
+        )),
     }
 }
 
 /// Parses a timeout of at most eight digits and a unit.
-fn timeout(value: Option<&HeaderValue>) -> Result<Option<Duration>, Rejection> {
-    let Some(value) = value else { return Ok(None) };
+fn timeout(value: &[u8]) -> Result<Duration, Box<Rejection>> {
     let malformed = |reason: String| {
         let text = format!("malformed grpc-timeout: {reason}");
         Err(reject(StatusCode::BAD_REQUEST, Code::Internal, text))
     };
-    let bytes = value.as_bytes();
-    let (digits, unit) = match bytes {
+    let (digits, unit) = match value {
         [] | [_] => {
             return malformed(format!(
                 "transport: timeout string is too short: {:?}",
                 text(value)
             ));
         }
-        _ if bytes.len() > 9 => {
+        _ if value.len() > 9 => {
             return malformed(format!(
                 "transport: timeout string is too long: {:?}",
                 text(value)
@@ -230,24 +263,18 @@ fn timeout(value: Option<&HeaderValue>) -> Result<Option<Duration>, Rejection> {
             "strconv.ParseUint: parsing {digits:?}: invalid syntax"
         ));
     }
-    Ok(Some(duration(number)))
+    Ok(duration(number))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(headers: &[(&'static str, &'static str)]) -> Result<Head<'static>, Rejection> {
-        let map: HeaderMap = headers
-            .iter()
-            .map(|(name, value)| {
-                (
-                    http::HeaderName::from_static(name),
-                    HeaderValue::from_static(value),
-                )
-            })
-            .collect();
-        Head::read(&Method::POST, Box::leak(Box::new(map)))
+    fn read(headers: &[(&str, &str)]) -> Result<Head, Box<Rejection>> {
+        let fields = headers.iter();
+        let fields = fields.map(|(name, value)| (name.as_bytes(), value.as_bytes()));
+        let line = (&b"POST"[..], &b"/etcdserverpb.KV/Put"[..]);
+        Head::read(line, fields, &Caller::default())
     }
 
     #[test]
@@ -257,10 +284,8 @@ mod tests {
             ("application/grpc+proto", "application/grpc+proto"),
             ("application/grpc;foo", "application/grpc+foo"),
         ] {
-            assert_eq!(
-                read(&[("content-type", given)]).expect(given).content_type,
-                answered
-            );
+            let head = read(&[("content-type", given)]).expect(given);
+            assert_eq!(head.content_type.text(), answered.as_bytes());
         }
         for given in [
             "application/grpc-web",
@@ -277,19 +302,18 @@ mod tests {
 
     #[test]
     fn timeouts_are_parsed_or_rejected_as_in_grpc_go() {
+        let ms = Duration::from_millis;
+        assert_eq!(super::timeout(b"150m"), Ok(ms(150)));
+        assert_eq!(super::timeout(b"99999999H"), Ok(ms(99_999_999 * 3_600_000)));
         let timeout = |value| {
             read(&[
                 ("content-type", "application/grpc"),
                 ("grpc-timeout", value),
             ])
-            .map(|head| head.timeout)
+            .map(|head| head.deadline.is_some())
             .map_err(|rejection| (rejection.http.as_u16(), rejection.status.text.into_owned()))
         };
-        assert_eq!(timeout("150m"), Ok(Some(Duration::from_millis(150))));
-        assert_eq!(
-            timeout("99999999H"),
-            Ok(Some(Duration::from_secs(99_999_999 * 3600)))
-        );
+        assert_eq!(timeout("150m"), Ok(true));
         for (value, reason) in [
             ("abc", "transport: timeout unit is not recognized: \"abc\""),
             ("10x", "transport: timeout unit is not recognized: \"10x\""),
@@ -314,12 +338,13 @@ mod tests {
 
     #[test]
     fn a_request_with_two_hosts_is_rejected() {
-        let mut map = HeaderMap::new();
-        map.append("content-type", GRPC);
-        map.append("host", HeaderValue::from_static("a"));
-        assert!(Head::read(&Method::POST, &map).is_ok());
-        map.append("host", HeaderValue::from_static("b"));
-        let rejection = Head::read(&Method::POST, &map).expect_err("two hosts");
+        let headers = [
+            ("content-type", "application/grpc"),
+            ("host", "a"),
+            ("host", "b"),
+        ];
+        assert!(read(&headers[..2]).is_ok());
+        let rejection = read(&headers).expect_err("two hosts");
         assert_eq!(rejection.http, 400);
         assert!(rejection.status.text.contains("num values of host: 2"));
     }
@@ -334,8 +359,7 @@ mod tests {
         ])
         .expect("valid headers");
         assert_eq!(head.encoding, Encoding::Gzip);
-        assert!(head.metadata.requires_leader());
-        let version = HeaderValue::from_static("3.7");
-        assert_eq!(head.metadata.api_version(), Some(&version));
+        assert!(head.metadata.requires_leader);
+        assert_eq!(head.metadata.api_version.as_deref(), Some(&b"3.7"[..]));
     }
 }

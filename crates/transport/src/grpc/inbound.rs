@@ -1,20 +1,19 @@
 //! Receives the messages that a client sends on one stream.
 //!
-//! Each message is copied once from the connection's read buffer into an allocation of its exact
-//! size. The store keeps slices of it as keys and values, which must not keep a read buffer with
-//! many requests alive. Memory is allocated for received bytes only, never for the claimed length.
+//! Each message has an allocation of its own: slices of it are kept as keys, which must not keep a
+//! buffer with many requests alive. Memory is allocated for received bytes only, never for the claimed length.
 //! The bytes of an incomplete message are charged to the connection's budget.
 
 use super::budget::{Budget, Charge};
 use super::head::Encoding;
 use super::sides::{Incoming, Received};
 use bytes::{Buf, Bytes, BytesMut};
-use h2::RecvStream;
 use std::io::Read;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tenet_api::Status;
 use tenet_base::limits;
+use tenet_http2::RequestBody;
 use tenet_proto::Code;
 
 /// The length of the prefix of each message: a flag byte and four bytes for the length.
@@ -22,7 +21,7 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 
 /// The receiving side of a stream.
 pub(crate) struct Inbound {
-    body: RecvStream,
+    body: RequestBody,
     encoding: Encoding,
     message_bytes_max: usize,
     /// Received bytes that are not part of a returned message.
@@ -32,7 +31,7 @@ pub(crate) struct Inbound {
 
 impl Inbound {
     pub(super) fn new(
-        body: RecvStream,
+        body: RequestBody,
         encoding: Encoding,
         message_bytes_max: usize,
         budget: &Arc<Budget>,
@@ -46,20 +45,14 @@ impl Inbound {
         }
     }
 
-    /// Returns the message in `data` if it is exactly one, which is the usual case.
-    fn whole(&self, data: &Bytes) -> Result<Option<Bytes>, Status> {
-        let Some(prefix) = Prefix::read(data, self.message_bytes_max)? else {
-            return Ok(None);
-        };
-        if data.len() != PREFIX_BYTES + prefix.len {
-            return Ok(None);
-        }
-        let message = Bytes::copy_from_slice(&data[PREFIX_BYTES..]);
-        self.decompressed(prefix, message).map(Some)
+    /// The prefix of the message in `data` if it is exactly one, which is the usual case.
+    fn whole(&self, data: &[u8]) -> Result<Option<Prefix>, Status> {
+        let prefix = Prefix::read(data, self.message_bytes_max)?;
+        Ok(prefix.filter(|prefix| data.len() == PREFIX_BYTES + prefix.len))
     }
 
     fn keep(&mut self, data: &[u8]) -> Result<(), Status> {
-        if self.charge.add(data.len()) > limits::CONNECTION_PARTIAL_BYTES_MAX {
+        if !self.charge.add(data.len()) {
             return Err(Status::new(
                 Code::ResourceExhausted,
                 format!(
@@ -97,7 +90,6 @@ impl Inbound {
                 "grpc: compressed flag set with identity or empty encoding",
             )),
             (1, Encoding::Gzip) => gunzip(&message, self.message_bytes_max),
-            (1, Encoding::Other(name)) => Err(unknown_encoding(name)),
             (flag, _) => Err(internal(format!(
                 "grpc: received unexpected payload format {flag}"
             ))),
@@ -111,21 +103,19 @@ impl Incoming for Inbound {
             if let Some(message) = self.take_buffered()? {
                 return Poll::Ready(Ok(Received::Message(message)));
             }
-            let Some(data) = ready!(self.body.poll_data(cx)) else {
+            let data = ready!(self.body.poll_data(cx)).map_err(|_| Status::CANCELED)?;
+            let Some(mut data) = data else {
                 return Poll::Ready(Ok(match self.buffer.len() {
                     0 => Received::End,
                     1..PREFIX_BYTES => Received::TornPrefix,
                     _ => Received::TornMessage,
                 }));
             };
-            let data = data.map_err(|_| Status::CANCELED)?;
-            // The window limits only data that was not read yet. Releasing it fails if the stream
-            // was reset, which then does not matter.
-            let _ = self.body.flow_control().release_capacity(data.len());
             if self.buffer.is_empty()
-                && let Some(message) = self.whole(&data)?
+                && let Some(prefix) = self.whole(&data)?
             {
-                return Poll::Ready(Ok(Received::Message(message)));
+                data.advance(PREFIX_BYTES);
+                return Poll::Ready(self.decompressed(prefix, data).map(Received::Message));
             }
             self.keep(&data)?;
         }
@@ -137,15 +127,6 @@ pub(crate) fn too_large(len: usize, message_bytes_max: usize) -> Status {
     Status::new(
         Code::ResourceExhausted,
         format!("grpc: received message larger than max ({len} vs. {message_bytes_max})"),
-    )
-}
-
-/// The error for a request with an unsupported compression.
-pub(super) fn unknown_encoding(name: &http::HeaderValue) -> Status {
-    let name = String::from_utf8_lossy(name.as_bytes());
-    Status::new(
-        Code::Unimplemented,
-        format!("grpc: Decompressor is not installed for grpc-encoding {name:?}"),
     )
 }
 

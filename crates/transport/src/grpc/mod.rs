@@ -1,26 +1,22 @@
-//! A gRPC server over HTTP/2 that behaves like grpc-go, on the `h2` crate.
+//! A gRPC server over HTTP/2 that behaves like grpc-go.
 //!
 //! All calls of a connection run in the task of the connection: one wake-up for all calls that
 //! finish together, and one write for their responses. A call in which both sides stream is a
 //! session in that task ([`duplex`]).
 //!
 //! Where gRPC servers differ, clients of etcd get the behaviour of grpc-go: texts and codes for
-//! oversized, undecodable and compressed messages, for unknown methods and malformed headers;
-//! the treatment of clients that ping too often ([`guard`]) or whose authority is a path
-//! ([`authority`]); trailers. The tests expect the texts that a running etcd has sent.
+//! oversized, undecodable and compressed messages, for unknown methods and malformed headers, and
+//! trailers. The tests expect the texts that a running etcd has sent.
 //!
 //! Invariants: rules about calls are in `tenet-api`, not here; the memory that a client can make a
 //! connection use is limited ([`budget`]).
 
-mod authority;
 mod budget;
-mod coded_authority;
 mod connection;
 mod dispatch;
 mod duplex;
 mod exchange;
 mod frames;
-mod guard;
 mod head;
 mod inbound;
 mod keep_alive;
@@ -29,7 +25,6 @@ mod outbound;
 mod outbox;
 mod sides;
 mod trailers;
-mod turn;
 mod waker;
 mod watch;
 mod web;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use std::future::{Future, poll_fn};
 use std::task::{Context, Poll};
 use tenet_api::Status;
+pub(crate) use tenet_http2::Gone;
 
 /// The result of a receive operation.
 pub(crate) enum Received {
@@ -20,10 +21,6 @@ pub(crate) enum Received {
     /// The client's side ended within a message.
     TornMessage,
 }
-
-/// The client has reset the stream or closed the connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Gone;
 
 /// The receiving side.
 pub(crate) trait Incoming: Send {

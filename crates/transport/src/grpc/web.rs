@@ -1,120 +1,121 @@
 //! Serves requests that are not gRPC on an HTTP/2 connection.
 //!
 //! Browsers, probes and metrics collectors that negotiate HTTP/2 over TLS send all their requests
-//! over it.
+//! over it. Each is served in a separate task: such requests are rare, and would make the future of
+//! every call larger.
 
-use super::budget::charged;
-use super::connection::{Client, Link};
+use super::budget::{Budget, Charge};
 use crate::http::{Http, HttpBody, Peer, Surface};
-use bytes::Bytes;
 use futures_util::stream;
-use h2::server::SendResponse;
-use h2::{Reason, RecvStream, SendStream};
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
-use http::{HeaderMap, HeaderValue, Request, Response};
+use http::header::CONTENT_LENGTH;
+use http::{HeaderName, HeaderValue, Request, Uri, Version};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::{Body as _, Frame};
 use std::future::poll_fn;
 use std::sync::Arc;
-use tenet_api::Backend;
-use tenet_base::limits;
+use tenet_api::{Backend, Caller};
+use tenet_http2::{Fields, Gone, Reason, RequestBody, RequestHead, Responder};
 
-/// Returns the request if it is gRPC. Any other is served in a separate task: such requests are
-/// rare, and would make the future of every call larger.
-#[inline]
-pub(super) fn divert_http<B: Backend>(
-    link: &Link<B>,
-    request: Request<RecvStream>,
-    respond: SendResponse<Bytes>,
-) -> Option<(Request<RecvStream>, SendResponse<Bytes>)> {
-    match &link.web {
-        Some(web) if !is_grpc(request.headers()) => {
-            tokio::spawn(answer(web.clone(), link.client.clone(), request, respond));
-            None
+/// Headers of HTTP/1.1 that HTTP/2 forbids.
+const OF_A_CONNECTION: [&str; 4] = ["connection", "keep-alive", "transfer-encoding", "upgrade"];
+
+/// A request without its body.
+pub(super) struct WebHead {
+    request: Request<()>,
+    /// A few bytes on the wire can stand for many fields.
+    _charge: Charge,
+}
+
+impl WebHead {
+    /// Copies the header fields. Fails with the reason for which the stream is reset.
+    pub(super) fn read(head: &RequestHead, budget: &Arc<Budget>) -> Result<WebHead, Reason> {
+        let mut charge = budget.charge();
+        if !charge.add(head.list_bytes()) {
+            return Err(Reason::RefusedStream);
         }
-        _ => Some((request, respond)),
+        Ok(WebHead {
+            request: request(head).ok_or(Reason::Protocol)?,
+            _charge: charge,
+        })
     }
 }
 
+fn request(head: &RequestHead) -> Option<Request<()>> {
+    let mut uri = Uri::builder().path_and_query(head.path());
+    if !head.authority().is_empty() {
+        uri = uri.scheme("https").authority(head.authority());
+    }
+    let request = Request::builder().version(Version::HTTP_2);
+    let request = request.method(head.method()).uri(uri.build().ok()?);
+    let mut request = request.body(()).ok()?;
+    for (name, value) in head.fields() {
+        let name = HeaderName::from_bytes(name).ok()?;
+        let value = HeaderValue::from_bytes(value).ok()?;
+        request.headers_mut().try_append(name, value).ok()?;
+    }
+    Some(request)
+}
+
 /// Whether a request is gRPC, by the rule of etcd.
-fn is_grpc(headers: &HeaderMap) -> bool {
+pub(super) fn is_grpc(head: &RequestHead) -> bool {
     const GRPC: &[u8] = b"application/grpc";
-    headers.get(CONTENT_TYPE).is_some_and(|value| {
-        value
-            .as_bytes()
-            .windows(GRPC.len())
-            .any(|part| part == GRPC)
-    })
+    let content_type = head.fields().find(|(name, _)| *name == b"content-type");
+    content_type.is_some_and(|(_, value)| value.windows(GRPC.len()).any(|part| part == GRPC))
 }
 
 /// Serves one request.
-async fn answer<B: Backend>(
+pub(super) async fn answer<B: Backend>(
     web: Arc<Http<B>>,
-    client: Arc<Client>,
-    request: Request<RecvStream>,
-    mut respond: SendResponse<Bytes>,
+    caller: Arc<Caller>,
+    head: Box<WebHead>,
+    mut body: RequestBody,
+    mut responder: Responder,
 ) {
-    let request = request.map(|body| StreamBody::new(stream::unfold(body, next_piece)));
+    let WebHead { request, _charge } = *head;
+    let pieces = stream::poll_fn(move |cx| {
+        let piece = body.poll_data(cx);
+        piece.map(Result::transpose).map_ok(Frame::data)
+    });
     let peer = Peer {
-        caller: &client.caller,
+        caller: &caller,
         surface: Surface::SecureClient,
         upgraded: None,
     };
     let answer = tokio::select! {
-        answer = web.answer(request, peer) => answer,
-        _ = poll_fn(|cx| respond.poll_reset(cx)) => return,
+        answer = web.answer(request.map(|()| StreamBody::new(pieces)), peer) => answer,
+        Gone = poll_fn(|cx| responder.poll_gone(cx)) => return,
     };
-    let (parts, mut body) = answer.into_parts();
-    let mut response = Response::from_parts(parts, ());
+    let (mut parts, body) = answer.into_parts();
     if let Some(len) = body.size_hint().exact() {
-        let headers = response.headers_mut();
-        headers.insert(CONTENT_LENGTH, HeaderValue::from(len));
+        parts.headers.insert(CONTENT_LENGTH, HeaderValue::from(len));
+    }
+    let mut fields = Fields::default().with(":status", parts.status.as_str());
+    for (name, value) in &parts.headers {
+        if !OF_A_CONNECTION.contains(&name.as_str()) {
+            fields = fields.with(name.as_str(), value);
+        }
+    }
+    if body.is_end_stream() {
+        return responder.end_with(fields);
     }
     // This fails only if the client has gone.
-    let Ok(mut stream) = respond.send_response(response, body.is_end_stream()) else {
-        return;
-    };
-    if !body.is_end_stream() {
-        let _ = send(&mut stream, &mut body, &client).await;
-    }
+    let _ = send(&mut responder, fields, body).await;
 }
 
-/// Sends a body as the client's window opens. Fails if the client has gone.
-async fn send(
-    stream: &mut SendStream<Bytes>,
-    body: &mut HttpBody,
-    client: &Client,
-) -> Result<(), h2::Error> {
+/// Sends a response with its body, as the client's window opens.
+async fn send(responder: &mut Responder, fields: Fields, mut body: HttpBody) -> Result<(), Gone> {
+    responder.headers(fields)?;
     loop {
         let frame = tokio::select! {
             frame = body.frame() => frame,
-            _ = poll_fn(|cx| stream.poll_reset(cx)) => return Ok(()),
+            gone = poll_fn(|cx| responder.poll_gone(cx)) => return Err(gone),
         };
         let mut data = match frame {
-            None => return stream.send_data(Bytes::new(), true),
             Some(Ok(frame)) => frame.into_data().unwrap_or_default(),
-            Some(Err(_)) => {
-                stream.send_reset(Reason::INTERNAL_ERROR);
-                return Ok(());
-            }
+            Some(Err(_)) => break responder.reset(Reason::Internal),
+            None => break responder.end(),
         };
-        while !data.is_empty() {
-            stream.reserve_capacity(data.len().min(limits::RESPONSE_PIECE_BYTES));
-            let Some(capacity) = poll_fn(|cx| stream.poll_capacity(cx)).await else {
-                return Ok(());
-            };
-            let part = data.split_to(capacity?.min(data.len()));
-            stream.send_data(charged(part, &client.unsent), false)?;
-        }
+        poll_fn(|cx| responder.poll_data(cx, &mut data)).await?;
     }
-}
-
-/// Reads the next piece of a request's body. Returns it with the body.
-async fn next_piece(mut body: RecvStream) -> Option<(Result<Frame<Bytes>, h2::Error>, RecvStream)> {
-    let piece = body.data().await?;
-    if let Ok(bytes) = &piece {
-        // This fails if the stream was reset. Then the next read returns the error.
-        let _ = body.flow_control().release_capacity(bytes.len());
-    }
-    Some((piece.map(Frame::data), body))
+    Ok(())
 }

@@ -33,10 +33,10 @@ impl Head {
         let mut metadata = Metadata::default();
         for (name, value) in &self.headers {
             match name.as_str() {
-                "authorization" => metadata.add("authorization", value),
+                "authorization" => metadata.add(b"authorization", value.as_bytes()),
                 name => {
                     if let Some(name) = name.strip_prefix(METADATA_PREFIX) {
-                        metadata.add(name, value);
+                        metadata.add(name.as_bytes(), value.as_bytes());
                     }
                 }
             }
@@ -105,9 +105,9 @@ mod tests {
             ("authorization", "Bearer secret"),
         ];
         let head = head(&headers).expect("valid");
-        let metadata = head.metadata();
-        assert!(metadata.requires_leader() && metadata.api_version().is_none());
-        let credentials = metadata.credentials(&Caller::default());
+        let metadata = head.metadata().parse(&Caller::default());
+        assert!(metadata.requires_leader && metadata.api_version.is_none());
+        let credentials = metadata.credentials;
         assert!(matches!(credentials, Credentials::Token(token) if token.text() == "secret"));
     }
 }

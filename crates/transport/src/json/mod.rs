@@ -150,10 +150,10 @@ impl<B: Backend> JsonCalls<B> {
         let (output, shared) = Output::new(method.response, is_stream);
         let (front, caller) = (self.front.clone(), anonymous(caller));
         let call = async move {
-            let (metadata, deadline) = (head.metadata(), head.deadline);
+            let (metadata, deadline) = (head.metadata().parse(&caller), head.deadline);
             let sides = (input, output);
             let mut exchange =
-                Exchange::new(&front, method.method, caller, deadline, &metadata, sides);
+                Exchange::new(&front, method.method, caller, deadline, metadata, sides);
             run(&front, &mut exchange).await;
         };
         Running::new(Box::pin(call), shared, is_stream)

@@ -1,0 +1,149 @@
+//! The open streams of a connection: the state that it shares with the two sides of each.
+//!
+//! Invariants: every received byte of a DATA frame is released to the connection's window once,
+//! when it is taken or its stream closes; nothing is framed for a stream after it has closed.
+
+mod requests;
+mod responses;
+
+use crate::frame::{Reason, StreamId, WINDOW_BYTES_DEFAULT};
+use crate::output::Output;
+use crate::window::ReceiveWindow;
+use requests::Request;
+pub(crate) use responses::Part;
+use responses::{Response, Schedule};
+use std::task::Waker;
+use tenet_base::limits::CONNECTION_WINDOW_BYTES;
+
+/// An empty table with room for more streams than this is freed.
+const KEPT_STREAMS_MAX: usize = 512;
+
+/// An open stream.
+#[derive(Debug)]
+struct Stream {
+    request: Request,
+    response: Response,
+}
+
+/// The open streams, and the frames for the client.
+#[derive(Debug)]
+pub(crate) struct Streams {
+    open: foldhash::HashMap<StreamId, Stream>,
+    pub(crate) output: Output,
+    receive_window: ReceiveWindow,
+    schedule: Schedule,
+    /// The task of the connection, while it would not write new frames by itself.
+    pub(crate) idle_writer: Option<Waker>,
+}
+
+impl Streams {
+    pub(crate) fn new(mut output: Output) -> Streams {
+        let increment = CONNECTION_WINDOW_BYTES - WINDOW_BYTES_DEFAULT;
+        output.window_update(StreamId::CONNECTION, Some(increment));
+        Streams {
+            open: foldhash::HashMap::default(),
+            output,
+            receive_window: ReceiveWindow::new(CONNECTION_WINDOW_BYTES),
+            schedule: Schedule::new(),
+            idle_writer: None,
+        }
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.open.len()
+    }
+
+    pub(crate) fn is_open(&self, id: StreamId) -> bool {
+        self.open.contains_key(&id)
+    }
+
+    /// Opens a stream, whose request may have ended already.
+    pub(crate) fn open(&mut self, id: StreamId, has_ended: bool) {
+        let stream = Stream {
+            request: Request::new(has_ended),
+            response: Response::default(),
+        };
+        self.open.insert(id, stream);
+    }
+
+    /// Resets a stream, if it is open.
+    pub(crate) fn reset(&mut self, id: StreamId, reason: Reason) {
+        if self.is_open(id) {
+            self.output.reset(id, reason);
+            self.abort(id);
+        }
+    }
+
+    /// Closes a stream whose response has not ended, and wakes its sides.
+    pub(crate) fn abort(&mut self, id: StreamId) {
+        if let Some(mut stream) = self.close(id) {
+            stream.request.wake();
+            stream.response.wake();
+        }
+    }
+
+    /// Closes all streams, because the connection ends.
+    pub(crate) fn abort_all(&mut self) {
+        for (_, mut stream) in self.open.drain() {
+            stream.request.wake();
+            stream.response.wake();
+        }
+    }
+
+    /// Closes a stream whose response is framed. If the request has not ended, a reset without error
+    /// asks the client to stop sending.
+    fn finish(&mut self, id: StreamId) {
+        if let Some(mut stream) = self.close(id)
+            && !stream.request.has_ended
+        {
+            self.output.reset(id, Reason::NoError);
+            stream.request.wake();
+        }
+    }
+
+    #[inline]
+    fn close(&mut self, id: StreamId) -> Option<Stream> {
+        let stream = self.open.remove(&id)?;
+        self.release(stream.request.unread_bytes());
+        self.schedule.forget(&stream.response, &self.open);
+        Some(stream)
+    }
+
+    /// Gives consumed bytes back to the connection's window.
+    #[inline]
+    fn release(&mut self, bytes: usize) {
+        let increment = self.receive_window.release(bytes);
+        self.output.window_update(StreamId::CONNECTION, increment);
+    }
+
+    /// Wakes the task of the connection if there is something to write and it does not run.
+    #[inline]
+    pub(crate) fn wake_writer(&mut self) {
+        if self.idle_writer.is_some() && (!self.output.unwritten().is_empty() || self.is_due()) {
+            wake(&mut self.idle_writer);
+        }
+    }
+
+    /// Frees what a burst has left behind.
+    pub(crate) fn trim(&mut self) {
+        self.output.trim();
+        if self.open.is_empty() && self.open.capacity() > KEPT_STREAMS_MAX {
+            self.open.shrink_to_fit();
+        }
+    }
+}
+
+#[inline]
+pub(crate) fn register(place: &mut Option<Waker>, waker: &Waker) {
+    match place {
+        Some(known) => known.clone_from(waker),
+        None => *place = Some(waker.clone()),
+    }
+}
+
+#[inline]
+fn wake(place: &mut Option<Waker>) {
+    if let Some(waker) = place.take() {
+        waker.wake();
+    }
+}
