@@ -319,7 +319,9 @@ impl Frontend {
             return Err(ApiError::RequestTooLarge);
         }
         let permit = self.progress.admit(bytes)?;
-        let mut data = Vec::with_capacity(bytes);
+        // With spare capacity `Bytes` allocates its reference count here, not at the first clone on
+        // the consensus thread.
+        let mut data = Vec::with_capacity(bytes + 1);
         request.encode_raw(&mut data);
         Ok(Prepared {
             data: data.into(),

@@ -83,5 +83,5 @@ pub use snapshot::{
 pub use space::SpaceReport;
 pub use tokens::{IssuedToken, Tokens};
 pub use v2_store::members_of;
-pub use waiter::{Outcome, Waiter};
+pub use waiter::{Completions, Outcome, Waiter};
 pub use watch::{Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession};

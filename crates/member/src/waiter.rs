@@ -3,11 +3,13 @@
 //! The actors must not know about tasks or wake-ups: they call [`Waiter::complete`] once. In the
 //! runtime this wakes a task, in the simulator it records a history.
 
+use crate::progress::Permit;
 use bytes::Bytes;
+use std::sync::Arc;
 use tenet_base::{Index, MemberId};
 use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::Member;
-use tenet_state::{Export, HashJob, Response};
+use tenet_proto::etcdserverpb::{InternalRaftRequest, Member};
+use tenet_state::{Export, HashJob, Response, StateView};
 
 /// The result of a request to an actor.
 #[derive(Debug)]
@@ -39,7 +41,52 @@ pub enum Outcome {
 
 /// Receives the [`Outcome`] of a request. It is completed at most once, and dropped without
 /// completion only when the member stops.
-pub trait Waiter: Send {
+pub trait Waiter: Send + Sized {
     /// Delivers the result. Must not block.
     fn complete(self, result: Result<Outcome, ApiError>);
+
+    /// Delivers the results of a publication, now or soon on another thread. Must not block.
+    fn complete_all(completions: Completions<Self>) {
+        completions.deliver(Self::complete);
+    }
+}
+
+/// What is left to do for applied entries once they are published: to complete their waiters, and to
+/// free what they have used. That is a third of their cost, and none of it needs the applier.
+#[derive(Debug)]
+pub struct Completions<W> {
+    pub(crate) results: Vec<(W, Result<Outcome, ApiError>, Option<Permit>)>,
+    /// The requests that other threads have decoded.
+    #[expect(clippy::vec_box, reason = "the boxes are what is to be freed")]
+    pub(crate) requests: Vec<Box<InternalRaftRequest>>,
+    /// The view before the publication. The index nodes that the entries have replaced go with it.
+    pub(crate) replaced: Option<Arc<StateView>>,
+    pub(crate) entries: usize,
+}
+
+impl<W> Default for Completions<W> {
+    fn default() -> Self {
+        Completions {
+            results: Vec::new(),
+            requests: Vec::new(),
+            replaced: None,
+            entries: 0,
+        }
+    }
+}
+
+impl<W> Completions<W> {
+    /// The number of entries, with and without waiters.
+    #[must_use]
+    pub fn entries(&self) -> usize {
+        self.entries
+    }
+
+    /// Calls `complete` with each waiter and its result.
+    pub fn deliver(self, mut complete: impl FnMut(W, Result<Outcome, ApiError>)) {
+        for (waiter, result, permit) in self.results {
+            complete(waiter, result);
+            drop(permit);
+        }
+    }
 }

@@ -4,7 +4,7 @@ use crate::hash::CompactionHashes;
 use crate::index::{IndexStats, Tree};
 use crate::index_file::IndexWriter;
 use crate::maintain::Maintenance;
-use crate::txn::{Change, WriteTxn};
+use crate::txn::WriteTxn;
 use crate::{MvccError, Size, View, Views};
 use arc_swap::ArcSwap;
 use std::cell::OnceCell;
@@ -35,7 +35,6 @@ pub struct Mvcc {
     pub(crate) applied: Index,
     pub(crate) term: Term,
     pub(crate) maintenance: Maintenance,
-    pub(crate) spare_changes: Vec<Change>,
     views: Views,
 }
 
@@ -78,7 +77,6 @@ impl Mvcc {
             applied: Index::ZERO,
             term: Term::ZERO,
             maintenance: Maintenance::default(),
-            spare_changes: Vec::new(),
             views: Views(Arc::new(ArcSwap::from_pointee(view))),
         }
     }
@@ -99,6 +97,12 @@ impl Mvcc {
     #[must_use]
     pub fn compact_revision(&self) -> Option<Revision> {
         (self.compacted >= 0).then_some(Revision(self.compacted))
+    }
+
+    /// Loads the index for keys that are written next into the processor's cache, for the first
+    /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes nothing.
+    pub fn prefetch(&self, keys: &[&[u8]]) {
+        self.tree.prefetch(keys);
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with

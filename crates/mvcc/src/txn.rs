@@ -11,49 +11,30 @@ use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_store::{ReadError, Records, Rev, Store};
 
-/// One change of a write transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
-    /// The key.
-    pub key: Bytes,
-    /// The transaction's revision.
-    pub revision: Revision,
-    /// The change's number within the revision, from zero.
-    pub sub: u32,
-    /// Whether the key was deleted.
-    pub tombstone: bool,
-}
-
 /// The effects of one log entry, all at one main revision. Reads see the transaction's own writes.
 #[derive(Debug)]
 pub struct WriteTxn<'a> {
     mvcc: &'a mut Mvcc,
-    changes: Vec<Change>,
+    /// The number of keys written so far.
+    changes: u32,
     ended: bool,
 }
 
 impl<'a> WriteTxn<'a> {
     pub(crate) fn new(mvcc: &'a mut Mvcc) -> Self {
         WriteTxn {
-            changes: std::mem::take(&mut mvcc.spare_changes),
+            changes: 0,
             mvcc,
             ended: false,
         }
     }
 
-    fn next_rev(&self) -> Rev {
-        let sub =
-            u32::try_from(self.changes.len()).expect("a transaction's changes fit in 32 bits");
-        Rev::new(self.mvcc.revision + 1, sub)
-    }
-
-    fn changed_key(&mut self, rev: Rev, key: Bytes, tombstone: bool) {
-        self.changes.push(Change {
-            key,
-            revision: Revision(rev.main),
-            sub: rev.sub,
-            tombstone,
-        });
+    /// Counts a change, and returns its revision.
+    fn next_rev(&mut self) -> Rev {
+        let rev = Rev::new(self.mvcc.revision + 1, self.changes);
+        let changes = self.changes.checked_add(1);
+        self.changes = changes.expect("a transaction's changes fit in 32 bits");
+        rev
     }
 
     fn reader(&self) -> Reader<'_, TrackedStore<'_>> {
@@ -88,7 +69,6 @@ impl<'a> WriteTxn<'a> {
         self.mvcc.store.append(rev, false, |out| {
             record::encode(out, key, value, &numbers);
         });
-        self.changed_key(rev, key.clone(), false);
     }
 
     /// Deletes a key. Returns whether it existed.
@@ -96,7 +76,7 @@ impl<'a> WriteTxn<'a> {
         if self.mvcc.tree.head(key).is_none() {
             return false;
         }
-        self.delete_live(key.clone());
+        self.delete_live(key);
         true
     }
 
@@ -104,13 +84,12 @@ impl<'a> WriteTxn<'a> {
     ///
     /// # Panics
     /// If the key is not alive.
-    pub fn delete_live(&mut self, key: Bytes) {
+    pub fn delete_live(&mut self, key: &[u8]) {
         let rev = self.next_rev();
-        self.mvcc.tree.delete(&key, rev);
+        self.mvcc.tree.delete(key, rev);
         self.mvcc.store.append(rev, true, |out| {
-            record::encode(out, &key, &[], &Numbers::default());
+            record::encode(out, key, &[], &Numbers::default());
         });
-        self.changed_key(rev, key, true);
     }
 
     /// The newest state of a live key, own writes included.
@@ -167,13 +146,13 @@ impl<'a> WriteTxn<'a> {
     /// Whether anything was written.
     #[must_use]
     pub fn changed(&self) -> bool {
-        !self.changes.is_empty()
+        self.changes > 0
     }
 
-    /// The writes so far, in order.
+    /// The number of keys written so far.
     #[must_use]
-    pub fn changes(&self) -> &[Change] {
-        &self.changes
+    pub fn changes(&self) -> u32 {
+        self.changes
     }
 
     /// The revision for a response header: that before the transaction, plus one if it has written.
@@ -189,8 +168,6 @@ impl<'a> WriteTxn<'a> {
         let revision = self.revision();
         self.mvcc.unpublished |= self.changed();
         self.mvcc.revision = revision.0;
-        self.changes.clear();
-        self.mvcc.spare_changes = std::mem::take(&mut self.changes);
         revision
     }
 }
@@ -222,7 +199,7 @@ impl Drop for WriteTxn<'_> {
             "a write transaction after revision {} was dropped with {} changes before its end: its \
              effects would be part of the next entry's",
             self.mvcc.revision,
-            self.changes.len()
+            self.changes
         );
     }
 }

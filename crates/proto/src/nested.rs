@@ -9,14 +9,20 @@
 use crate::etcdserverpb::request_op::Request;
 use crate::etcdserverpb::{InternalRaftRequest, RequestOp, TxnRequest};
 use bytes::{Buf as _, Bytes};
-use prost::encoding::{DecodeContext, WireType, decode_key};
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint};
 use prost::{DecodeError, Message};
 
 /// Nested transactions that are decoded here; a request with more is rejected anyway.
 const DEPTH_MAX: usize = 128;
 
-/// `txn` in `InternalRaftRequest`.
+/// `put`, `delete_range` and `txn` in `InternalRaftRequest`.
+const ENTRY_PUT: u32 = 4;
+const ENTRY_DELETE: u32 = 5;
 const ENTRY_TXN: u32 = 6;
+/// `key` in `PutRequest` and `DeleteRangeRequest`, `compare` in `TxnRequest`, and `key` in `Compare`.
+const KEY: u32 = 1;
+const COMPARE: u32 = 1;
+const COMPARE_KEY: u32 = 3;
 /// `success` and `failure` in `TxnRequest`.
 const SUCCESS: u32 = 2;
 const FAILURE: u32 = 3;
@@ -48,6 +54,32 @@ pub fn first_key(request: &TxnRequest) -> (&[u8], &[u8]) {
         Some(Request::RequestDeleteRange(delete)) => (&delete.key, &delete.range_end),
         Some(Request::RequestTxn(txn)) => first_key(txn),
         None => (&[], &[]),
+    }
+}
+
+/// The key that an encoded log entry is likely to write, found without decoding it: that of a put or a
+/// deletion, or the first that a transaction compares. It is a hint; the bytes may be anything.
+#[must_use]
+pub fn written_key(entry: &[u8]) -> Option<&[u8]> {
+    let content = |bytes, wanted| first_part(bytes).filter(|(tag, _)| *tag == wanted);
+    let (_, key) = match first_part(entry)? {
+        (ENTRY_PUT | ENTRY_DELETE, request) => content(request, KEY)?,
+        (ENTRY_TXN, txn) => content(content(txn, COMPARE)?.1, COMPARE_KEY)?,
+        _ => return None,
+    };
+    Some(key)
+}
+
+/// The number and the content of the first length-delimited field, which only numbers may precede.
+fn first_part(mut bytes: &[u8]) -> Option<(u32, &[u8])> {
+    loop {
+        let (tag, kind) = decode_key(&mut bytes).ok()?;
+        let number = decode_varint(&mut bytes).ok()?;
+        match kind {
+            WireType::Varint => {}
+            WireType::LengthDelimited => return Some((tag, bytes.get(..number as usize)?)),
+            _ => return None,
+        }
     }
 }
 
@@ -122,6 +154,24 @@ fn part(rest: &mut Bytes) -> Result<Bytes, DecodeError> {
 mod tests {
     use super::*;
     use crate::etcdserverpb::{Compare, PutRequest};
+
+    #[test]
+    fn the_written_key_is_found_in_an_encoded_entry() {
+        let key = Bytes::from_static(b"key");
+        let compare = Compare {
+            target: 2,
+            key: key.clone(),
+            ..Compare::default()
+        };
+        let mut entries = vec![InternalRaftRequest::default(); 2];
+        entries[0].id = 7;
+        entries[0].put.get_or_insert_default().key = key;
+        entries[1].txn.get_or_insert_default().compare.push(compare);
+        for entry in entries.iter().map(Message::encode_to_vec) {
+            assert_eq!(written_key(&entry), Some(&b"key"[..]));
+            assert!((0..entry.len()).all(|len| written_key(&entry[..len]).is_none()));
+        }
+    }
 
     /// As many transactions as `depth`, each but the last with another one between two puts.
     fn nested(depth: usize) -> TxnRequest {

@@ -4,7 +4,8 @@
 //! calling task: it answers at once, or registers a waiter that is completed when a retry makes
 //! sense.
 
-use crate::node::{Answered, Node, TaskWaiter, unexpected};
+use crate::node::{Node, unexpected};
+use crate::waiter::{Answered, TaskWaiter};
 use tenet_base::LeaseId;
 use tenet_member::{ApplyInput, AuthInfo, LeaseCounts, Outcome, Remaining, Renewal, Write};
 use tenet_proto::ApiError;

@@ -29,6 +29,7 @@ mod store_thread;
 mod sync;
 mod threads;
 mod to_etcd;
+mod waiter;
 mod write;
 
 pub use data_dir::{StartError, has_log};

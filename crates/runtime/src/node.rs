@@ -13,9 +13,9 @@ use crate::metrics::Metrics;
 use crate::options::Options;
 use crate::reads::{ColdReads, ReadBudget, Watches};
 use crate::snapshot::SnapshotPermits;
-use crate::steps::{self, Steps};
 use crate::store_thread::{StoreThread, run_keeper};
 use crate::threads::{self, LeaseTime, Mail, Mailboxes};
+use crate::waiter::TaskWaiter;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use tenet_base::{Clock as _, MemberId, Revision, limits};
 use tenet_member::corruption::OwnHash;
 use tenet_member::{
     ApplyInput, AuthInfo, Booted, Frontend, Input, Lessor, Limits, Outcome, Receiver, Tokens,
-    Waiter, WatchCounts, WatchHub, WatchOptions, Write,
+    WatchCounts, WatchHub, WatchOptions, Write,
 };
 use tenet_mvcc::{DirectorySize, View};
 use tenet_proto::ApiError;
@@ -40,55 +40,13 @@ use tenet_state::{
     Authorized, Member, ReadFailure, Response, check_range, check_txn, is_read_only,
     is_serializable,
 };
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, watch};
 
 /// The etcd release whose surface this is.
 pub const ETCD_VERSION: &str = "3.7.1";
 /// The cluster and storage version of that release.
 pub const ETCD_CLUSTER_VERSION: &str = "3.7.0";
-
-/// The waiter of a task.
-#[derive(Debug)]
-pub(crate) struct TaskWaiter {
-    sender: oneshot::Sender<(Result<Outcome, ApiError>, Option<Steps>)>,
-    /// When the consensus thread took it, if it waits for a write.
-    proposed: Option<Instant>,
-}
-
-/// The other end of a [`TaskWaiter`].
-pub(crate) struct Answered(oneshot::Receiver<(Result<Outcome, ApiError>, Option<Steps>)>);
-
-impl TaskWaiter {
-    pub(crate) fn new() -> (Self, Answered) {
-        let (sender, receiver) = oneshot::channel();
-        let waiter = TaskWaiter {
-            sender,
-            proposed: None,
-        };
-        (waiter, Answered(receiver))
-    }
-
-    /// Notes that the consensus thread has taken its write.
-    pub(crate) fn propose(&mut self, now: Instant) {
-        self.proposed = Some(now);
-    }
-}
-
-impl Answered {
-    /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
-    pub(crate) async fn result(self) -> Result<Outcome, ApiError> {
-        let (result, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
-        steps::note(steps);
-        result
-    }
-}
-
-impl Waiter for TaskWaiter {
-    fn complete(self, result: Result<Outcome, ApiError>) {
-        // The receiver is gone if the client has disconnected.
-        let _ = self.sender.send((result, steps::completed(self.proposed)));
-    }
-}
 
 /// A handle on a running member; cheap to clone.
 #[derive(Clone)]
@@ -127,7 +85,8 @@ impl std::fmt::Debug for Node {
     }
 }
 
-/// Opens or creates the data directory of a member and starts its threads.
+/// Opens or creates the data directory of a member and starts its threads. Within a Tokio runtime,
+/// that runtime completes the writes, and must run as long as the member does.
 ///
 /// # Errors
 /// See [`StartError`].
@@ -196,10 +155,11 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         Box::new(move || threads::run_log_writer(log_writer, disk, &to)),
     )?;
     let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
-    let slow_apply = options.slow_apply;
+    let (slow_apply, workers) = (options.slow_apply, Handle::try_current().ok());
     spawn(
         "applier",
         Box::new(move || {
+            let _workers = workers.as_ref().map(Handle::enter);
             threads::run_applier(applier, &to, &counts, slow_apply);
         }),
     )?;

@@ -29,13 +29,9 @@ pub(crate) fn begin_batch(now: Instant) {
     TAKEN.set(Some(now));
 }
 
-/// The steps of a write that is completed now on this thread.
-pub(crate) fn completed(proposed: Option<Instant>) -> Option<Steps> {
-    let committed = TAKEN.get()?;
-    proposed.map(|proposed| Steps {
-        proposed,
-        committed,
-    })
+/// When the applier took the current batch, if this is its thread.
+pub(crate) fn batch_taken() -> Option<Instant> {
+    TAKEN.get()
 }
 
 /// Notes the steps of a write whose result this task has got.

@@ -1,6 +1,7 @@
 //! Writes: checked and encoded on the calling task, then proposed and awaited.
 
-use crate::node::{Node, TaskWaiter, read_error};
+use crate::node::{Node, read_error};
+use crate::waiter::TaskWaiter;
 use bytes::Bytes;
 use tenet_base::counters::Counter;
 use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};

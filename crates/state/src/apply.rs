@@ -231,7 +231,7 @@ impl State {
         self.cluster_changed = true;
         self.write(false, |writer| {
             for key in keys {
-                writer.delete_leased(key);
+                writer.delete_leased(&key);
             }
             Ok(())
         })?;

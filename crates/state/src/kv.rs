@@ -42,7 +42,7 @@ impl<'a> Writer<'a> {
             result.is_ok() || !writer.txn.changed(),
             "an entry was refused after {} changes at revision {}: a bug, since every check comes \
              before the first write",
-            writer.txn.changes().len(),
+            writer.txn.changes(),
             writer.txn.revision()
         );
         counts.add_entry(&writer.counts);
@@ -138,7 +138,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Deletes one key of a lease that is being revoked.
-    pub(crate) fn delete_leased(&mut self, key: Bytes) {
+    pub(crate) fn delete_leased(&mut self, key: &[u8]) {
         self.counts.deletes += 1;
         self.txn.delete_live(key);
     }

@@ -78,6 +78,11 @@ impl State {
         }
     }
 
+    /// See [`Mvcc::prefetch`].
+    pub fn prefetch(&self, keys: &[&[u8]]) {
+        self.mvcc.prefetch(keys);
+    }
+
     /// Applies a committed entry that holds a request and returns its response.
     ///
     /// # Errors

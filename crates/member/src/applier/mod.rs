@@ -10,49 +10,42 @@
 //! configuration change nothing is applied until the core has returned the new configuration, so
 //! that a flush never combines a state with the wrong configuration.
 
+mod background;
 mod effects;
+mod prefetch;
 
 use crate::apply_messages::{ApplyInput, ApplyOutputs, StopReason};
 use crate::awaited::AwaitedProposals;
 use crate::boot::FOUNDING_TERM;
 use crate::installation::Installation;
-use crate::keeper::{Abandoned, StoreJob};
 use crate::lease::Lessor;
 use crate::messages::{Committed, Input};
 use crate::own_proposals::OwnProposals;
-use crate::pace::{Pace, Pressure};
+use crate::pace::Pace;
 use crate::progress::{Permit, Progress};
 use crate::proposal::Local;
 use crate::space::SpaceReport;
 use crate::tokens::Tokens;
 use crate::v2_store;
-use crate::waiter::{Outcome, Waiter};
+use crate::waiter::{Completions, Outcome, Waiter};
 use crate::watch::WatchHub;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, LeaseId, Term, limits};
+use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::AlarmType;
+use tenet_proto::etcdserverpb::{AlarmType, InternalRaftRequest};
 use tenet_proto::nested::decode_entry;
 use tenet_proto::prost;
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
 use tenet_state::{Auth, Authorized, Fatal, State};
-use tenet_store::Scrubbed;
 
 /// Most entries applied between two publications.
 const PUBLISH_ENTRIES: usize = 512;
-/// Index entries or segments that one step of background work visits without load.
-const MAINTENANCE_BUDGET: usize = 2_000;
-/// The same under load: at least this many,
-const MAINTENANCE_BUDGET_BUSY: usize = 250;
-/// and this many for each applied entry, so that the work ends at any rate of writes.
-const MAINTENANCE_PER_ENTRY: u64 = 4;
-/// Pause after a step of background work under load, as a multiple of the time that it took.
-const REST_BUSY: u32 = 8;
 
 /// The options of the applier.
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +81,7 @@ pub struct Applier<W> {
     /// The snapshot that is being installed.
     installation: Installation,
     /// Results to be returned after the next publication.
-    answers: Vec<(W, Result<Outcome, ApiError>, Option<Permit>)>,
+    completions: Completions<W>,
     /// Waiters found by the id of the request.
     awaited: AwaitedProposals<W>,
     /// Waiters of configuration changes, completed once the core has applied the change, too.
@@ -146,7 +139,7 @@ impl<W: Waiter> Applier<W> {
             stuck: false,
             reads: Vec::new(),
             installation: Installation::default(),
-            answers: Vec::new(),
+            completions: Completions::default(),
             awaited: AwaitedProposals::new(options.request_ms),
             changed: Vec::new(),
             lease_retries: Vec::new(),
@@ -225,67 +218,12 @@ impl<W: Waiter> Applier<W> {
         }
     }
 
-    /// Runs one step of the background work of compactions. Writes have priority, unless disk space
-    /// is low or a client waits for the end of the work.
-    fn maintain(&mut self, applied: u64, out: &mut ApplyOutputs<W>) {
-        if !self.state.compaction_pending() {
-            return;
-        }
-        let mut budget = MAINTENANCE_BUDGET;
-        if !self.pace.is_idle() && !self.hurries() {
-            let share = MAINTENANCE_PER_ENTRY.saturating_mul(applied);
-            budget = budget.min(MAINTENANCE_BUDGET_BUSY.max(share as usize));
-            out.rest = REST_BUSY;
-        }
-        self.state.step_maintenance(budget);
-        self.state.publish();
-        if !self.state.compaction_pending() {
-            out.compacted = self.state.views().load().compact_revision();
-        }
-    }
-
     fn configured(&mut self, state: ConfState) {
         self.state.set_conf_state(state);
         self.unconfigured = false;
         for (waiter, outcome) in self.changed.drain(..) {
             waiter.complete(Ok(outcome));
         }
-    }
-
-    /// Completes `waiter` when all background work is done, after [`limits::DEFRAGMENT_MS`] at the
-    /// latest, or as soon as a lack of disk space stops the work.
-    fn settle(&mut self, waiter: W, outcome: Outcome) {
-        let until_ms = self.pace.now_ms() + limits::DEFRAGMENT_MS;
-        self.settled.push((waiter, outcome, until_ms));
-        self.state.set_hurry(true);
-    }
-
-    fn answer_settled(&mut self, work_left: bool) {
-        if self.settled.is_empty() {
-            return;
-        }
-        let done = !(work_left || self.state.store().has_garbage()) || self.jobs_wait;
-        let now_ms = self.pace.now_ms();
-        let over = |(_, _, until_ms): &mut (W, Outcome, u64)| done || *until_ms <= now_ms;
-        for (waiter, outcome, _) in self.settled.extract_if(.., over) {
-            waiter.complete(Ok(outcome));
-        }
-        self.state.set_hurry(self.hurries());
-    }
-
-    /// Whether a client waits for the end of background work, or disk space is low.
-    fn hurries(&self) -> bool {
-        !self.settled.is_empty() || self.progress.is_space_low()
-    }
-
-    fn set_pace(&mut self) {
-        let pressure = Pressure {
-            files: self.state.store().file_size(),
-            flush_waits: self.flush_is_due(),
-            hurry: self.hurries(),
-        };
-        let rate = self.pace.rewrite_bytes_per_second(pressure);
-        self.progress.set_rewrite_bytes_per_second(rate);
     }
 
     /// Exports the state, unless its configuration is not known yet.
@@ -345,26 +283,6 @@ impl<W: Waiter> Applier<W> {
         }
     }
 
-    fn scrubbed(&mut self, found: &Scrubbed, out: &mut ApplyOutputs<W>) {
-        if self.state.scrubbed(found) {
-            self.damaged = true;
-            self.raise_corrupt_alarm(out);
-        }
-    }
-
-    fn job_abandoned(&mut self, why: &Abandoned) {
-        self.jobs_wait = true;
-        if let Some(state) = self.installation.job_abandoned() {
-            return state.given_up();
-        }
-        self.state.given_up();
-        // A rewrite reads live records only, so an unreadable one is a loss of data.
-        self.damaged |= matches!(why, Abandoned::Unreadable(_));
-        let (flushed, log_bytes) = self.before;
-        self.flushed = flushed;
-        self.log_bytes += log_bytes;
-    }
-
     fn take(&mut self, committed: Committed<W>) {
         let Committed { entries, locals } = committed;
         assert!(
@@ -373,6 +291,9 @@ impl<W: Waiter> Applier<W> {
             entries.len(),
             locals.len()
         );
+        let results = locals.iter().flatten().count().min(PUBLISH_ENTRIES);
+        self.completions.results.reserve(results);
+        self.completions.requests.reserve(results);
         self.backlog.extend(entries.into_iter().zip(locals));
         if self.stuck {
             self.fail_backlog();
@@ -380,8 +301,10 @@ impl<W: Waiter> Applier<W> {
     }
 
     fn apply_backlog(&mut self, out: &mut ApplyOutputs<W>) {
-        let mut unpublished = 0;
         while !self.unconfigured && !self.failed && !self.stuck {
+            if self.completions.entries.is_multiple_of(PREFETCH_KEYS_MAX) {
+                self.prefetch();
+            }
             let Some((entry, local)) = self.backlog.pop_front() else {
                 break;
             };
@@ -398,13 +321,12 @@ impl<W: Waiter> Applier<W> {
                     return;
                 }
             }
-            unpublished += 1;
-            if unpublished == PUBLISH_ENTRIES {
+            self.completions.entries += 1;
+            if self.completions.entries == PUBLISH_ENTRIES {
                 self.publish(out);
-                unpublished = 0;
             }
         }
-        if unpublished > 0 {
+        if self.completions.entries > 0 {
             self.publish(out);
         }
     }
@@ -487,28 +409,36 @@ impl<W: Waiter> Applier<W> {
         local: Option<Local<W>>,
         out: &mut ApplyOutputs<W>,
     ) -> Result<(), StopReason> {
-        let (index, term) = (entry.index(), entry.term());
-        let (request, waiter) = match local {
-            Some(local) => {
-                debug_assert_eq!(
-                    decode_entry(entry.data.clone()).as_ref(),
-                    Ok(&*local.request),
-                    "the proposal kept for entry {index} is not the entry"
-                );
-                (local.request, Some((local.waiter, Some(local.permit))))
-            }
-            None => {
-                let data = || entry.data.clone();
-                let request = decode_entry(data())
-                    .or_else(|error| v2_store::decode_entry(data()).ok_or(error))
-                    .map_err(|error| undecodable(entry, &error))?;
-                let request = Box::new(request);
-                let id = request.header.as_ref().map_or(0, |header| header.id);
-                let pending = self.awaited.take(id);
-                (request, pending.map(|found| (found.waiter, found.permit)))
-            }
+        let Some(local) = local else {
+            let data = || entry.data.clone();
+            let request = decode_entry(data())
+                .or_else(|error| v2_store::decode_entry(data()).ok_or(error))
+                .map_err(|error| undecodable(entry, &error))?;
+            let id = request.header.as_ref().map_or(0, |header| header.id);
+            let pending = self.awaited.take(id);
+            let waiter = pending.map(|found| (found.waiter, found.permit));
+            return self.apply_decoded(entry, &request, waiter, out);
         };
-        let request = &*request;
+        debug_assert_eq!(
+            decode_entry(entry.data.clone()).as_ref(),
+            Ok(&*local.request),
+            "the proposal kept for entry {} is not the entry",
+            entry.index()
+        );
+        let waiter = Some((local.waiter, Some(local.permit)));
+        self.apply_decoded(entry, &local.request, waiter, out)?;
+        self.completions.requests.push(local.request);
+        Ok(())
+    }
+
+    fn apply_decoded(
+        &mut self,
+        entry: &Entry,
+        request: &InternalRaftRequest,
+        waiter: Option<(W, Option<Permit>)>,
+        out: &mut ApplyOutputs<W>,
+    ) -> Result<(), StopReason> {
+        let (index, term) = (entry.index(), entry.term());
         let applied = match &waiter {
             Some(_) => self.state.apply(index, term, request),
             None => self.state.apply_unasked(index, term, request),
@@ -555,7 +485,7 @@ impl<W: Waiter> Applier<W> {
     ) {
         match result {
             Ok(outcome) if physical => self.settle(waiter, outcome),
-            result => self.answers.push((waiter, result, permit)),
+            result => self.completions.results.push((waiter, result, permit)),
         }
     }
 
@@ -577,7 +507,7 @@ impl<W: Waiter> Applier<W> {
             }
             Err(error) => {
                 let answer = pending.map(|found| (found.waiter, Err(error), found.permit));
-                self.answers.extend(answer);
+                self.completions.results.extend(answer);
             }
         }
         // A rejected change does not concern the core.
@@ -592,6 +522,7 @@ impl<W: Waiter> Applier<W> {
     /// Publishes the state, then completes the waiters. This order makes acknowledged writes
     /// visible.
     fn publish(&mut self, out: &mut ApplyOutputs<W>) {
+        self.completions.replaced = Some(Arc::clone(&self.state.views().load()));
         self.state.publish();
         // Watches come before the waiters: a client may ask for the progress of its watches right
         // after a write. And before maintenance, which drops revisions that a compaction has
@@ -600,10 +531,7 @@ impl<W: Waiter> Applier<W> {
         self.check_watches(&view.cluster.auth);
         self.watches.route(view.keys(Authorized::internal()));
         self.progress.set_applied(self.applied);
-        for (waiter, result, permit) in self.answers.drain(..) {
-            waiter.complete(result);
-            drop(permit);
-        }
+        W::complete_all(std::mem::take(&mut self.completions));
         self.release_reads();
         self.retry_lease_requests();
         out.inputs.push(Input::Applied(self.applied));
@@ -680,66 +608,6 @@ impl<W: Waiter> Applier<W> {
         self.progress.set_installing(false);
         out.members_changed = true;
         out.inputs.push(Input::Installed(index));
-    }
-
-    /// The next job for the keeper, if it is idle and one is due.
-    fn next_job(&mut self) -> Option<StoreJob> {
-        if self.state.store().is_busy() || self.unconfigured || self.jobs_wait {
-            return None;
-        }
-        if self.installation.is_under_way() {
-            return self.installation.next_job(&self.state);
-        }
-        if self.flush_is_due() {
-            let with_index = self.state.wants_index();
-            return Some(self.flush(with_index));
-        }
-        self.before = (self.flushed, 0);
-        StoreJob::rewrite(&mut self.state).or_else(|| self.next_scrub())
-    }
-
-    fn next_scrub(&mut self) -> Option<StoreJob> {
-        if !self.pace.scrub_is_due() || !self.state.store().has_durable() {
-            return None;
-        }
-        let step = StoreJob::scrub(&mut self.state);
-        self.pace.scrub_begun(step.is_none());
-        step
-    }
-
-    /// Whether a flush is due. Each flush writes the small tables whole, so the log first has to
-    /// grow in proportion to them. A flush whose index or tables a rewrite waits for is due at
-    /// once.
-    fn flush_is_due(&self) -> bool {
-        let entries = self.applied.get() - self.flushed.get();
-        let tables = self.state.tables_bytes();
-        let store = self.state.store();
-        let waited_for = store.wants_new_sides()
-            || ((store.wants_index() || store.wants_flush()) && !self.state.compaction_pending());
-        self.log_bytes >= limits::STORE_FLUSH_BYTES.max(2 * tables)
-            || (entries >= self.flush_entries && self.log_bytes >= tables)
-            || waited_for
-    }
-
-    fn flush(&mut self, with_index: bool) -> StoreJob {
-        self.before = (self.flushed, self.log_bytes);
-        self.flushed = self.applied;
-        self.log_bytes = 0;
-        StoreJob::flush(&mut self.state, with_index)
-    }
-
-    /// A last flush before the process exits, which shortens the next start. `None` if there is
-    /// nothing to flush or the keeper is busy.
-    pub fn last_flush(&mut self) -> Option<StoreJob> {
-        let idle = !self.state.store().is_busy()
-            && !self.unconfigured
-            && !self.failed
-            && !self.jobs_wait
-            && !self.installation.is_under_way();
-        let changed = self.applied > self.flushed;
-        let behind = self.state.store().appended_since_index();
-        let with_index = behind >= limits::STORE_RECORDS_BEHIND_INDEX_MIN / 10;
-        (idle && changed).then(|| self.flush(with_index))
     }
 
     /// The state machine, for tests and the simulator.

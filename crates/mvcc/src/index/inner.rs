@@ -6,6 +6,7 @@
 //! history of a key holds the whole key and a revision. Versions of a node share their separators
 //! until a child is added or removed.
 
+use super::prefetch::{lines, load_counts};
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use std::sync::Arc;
 use tenet_store::Rev;
@@ -127,6 +128,13 @@ impl Seps {
         built
     }
 
+    /// Loads what a search reads first into the cache. The result has no meaning.
+    pub(super) fn load(&self) -> usize {
+        let heads = lines(&self.heads).chain(self.heads.last());
+        let first = self.bytes.first().copied().unwrap_or_default();
+        heads.fold(first.into(), |sum, head| sum ^ *head as usize)
+    }
+
     /// The number of separators at or before the position.
     fn rank(&self, key: &[u8], rev: Rev) -> usize {
         let common = &self.bytes[..self.common];
@@ -159,10 +167,17 @@ pub(super) struct Inner {
 
 impl Clone for Inner {
     fn clone(&self) -> Self {
+        load_counts(&self.children);
         Inner {
             seps: Arc::clone(&self.seps),
             children: self.children.clone(),
         }
+    }
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        load_counts(&self.children);
     }
 }
 

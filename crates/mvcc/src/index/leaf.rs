@@ -5,6 +5,7 @@
 //! of a leaf share the keys until one is added or removed, so overwriting a key copies only fixed
 //! fields.
 
+use super::prefetch::lines;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary};
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -62,6 +63,13 @@ impl Keys {
     /// The number of bytes stored for all keys.
     pub(super) fn byte_len(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Loads what a search reads into the cache, unless the keys are long. The result has no meaning.
+    pub(super) fn load(&self) -> usize {
+        let bytes = lines(&self.bytes).take(8).map(|byte| u32::from(*byte));
+        let all = bytes.chain(lines(&self.ends).copied());
+        all.fold(0, |sum, number| sum ^ number as usize)
     }
 
     /// The number of `key`, or as an error that of the first key above it.

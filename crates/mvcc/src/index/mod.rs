@@ -24,6 +24,7 @@ mod count;
 mod inner;
 mod key;
 mod leaf;
+mod prefetch;
 mod prune;
 mod stats;
 #[cfg(test)]
@@ -34,6 +35,7 @@ pub(crate) use build::Builder;
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
+pub use prefetch::PREFETCH_KEYS_MAX;
 pub(crate) use prune::PruneAt;
 pub use stats::IndexStats;
 use std::sync::Arc;

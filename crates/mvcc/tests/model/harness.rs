@@ -126,11 +126,7 @@ impl Harness {
             }
         }
         assert_eq!(txn.changed(), sub > 0);
-        let changes = txn.changes().iter().enumerate().map(|(at, change)| {
-            assert_eq!((change.revision.0, change.sub), (main, at as u32));
-            (change.key.clone(), change.tombstone)
-        });
-        assert_eq!(changes.collect::<Vec<_>>(), changed);
+        assert_eq!(txn.changes() as usize, changed.len());
         self.twin.revision += i64::from(sub > 0);
         self.bucket.revision = self.twin.revision;
         self.unpublished |= sub > 0;

@@ -1,0 +1,155 @@
+//! The applier's share of background work: the steps of compactions, and the jobs for the keeper.
+
+use super::Applier;
+use crate::apply_messages::ApplyOutputs;
+use crate::keeper::{Abandoned, StoreJob};
+use crate::pace::Pressure;
+use crate::waiter::{Outcome, Waiter};
+use tenet_base::limits;
+use tenet_store::Scrubbed;
+
+/// Index entries or segments that one step of background work visits without load.
+const MAINTENANCE_BUDGET: usize = 2_000;
+/// The same under load: at least this many,
+const MAINTENANCE_BUDGET_BUSY: usize = 250;
+/// and this many for each applied entry, so that the work ends at any rate of writes.
+const MAINTENANCE_PER_ENTRY: u64 = 4;
+/// Pause after a step of background work under load, as a multiple of the time that it took.
+const REST_BUSY: u32 = 8;
+
+impl<W: Waiter> Applier<W> {
+    /// Runs one step of the background work of compactions. Writes have priority, unless disk space
+    /// is low or a client waits for the end of the work.
+    pub(super) fn maintain(&mut self, applied: u64, out: &mut ApplyOutputs<W>) {
+        if !self.state.compaction_pending() {
+            return;
+        }
+        let mut budget = MAINTENANCE_BUDGET;
+        if !self.pace.is_idle() && !self.hurries() {
+            let share = MAINTENANCE_PER_ENTRY.saturating_mul(applied);
+            budget = budget.min(MAINTENANCE_BUDGET_BUSY.max(share as usize));
+            out.rest = REST_BUSY;
+        }
+        self.state.step_maintenance(budget);
+        self.state.publish();
+        if !self.state.compaction_pending() {
+            out.compacted = self.state.views().load().compact_revision();
+        }
+    }
+
+    /// Completes `waiter` when all background work is done, after [`limits::DEFRAGMENT_MS`] at the
+    /// latest, or as soon as a lack of disk space stops the work.
+    pub(super) fn settle(&mut self, waiter: W, outcome: Outcome) {
+        let until_ms = self.pace.now_ms() + limits::DEFRAGMENT_MS;
+        self.settled.push((waiter, outcome, until_ms));
+        self.state.set_hurry(true);
+    }
+
+    pub(super) fn answer_settled(&mut self, work_left: bool) {
+        if self.settled.is_empty() {
+            return;
+        }
+        let done = !(work_left || self.state.store().has_garbage()) || self.jobs_wait;
+        let now_ms = self.pace.now_ms();
+        let over = |(_, _, until_ms): &mut (W, Outcome, u64)| done || *until_ms <= now_ms;
+        for (waiter, outcome, _) in self.settled.extract_if(.., over) {
+            waiter.complete(Ok(outcome));
+        }
+        self.state.set_hurry(self.hurries());
+    }
+
+    /// Whether a client waits for the end of background work, or disk space is low.
+    pub(super) fn hurries(&self) -> bool {
+        !self.settled.is_empty() || self.progress.is_space_low()
+    }
+
+    pub(super) fn set_pace(&mut self) {
+        let pressure = Pressure {
+            files: self.state.store().file_size(),
+            flush_waits: self.flush_is_due(),
+            hurry: self.hurries(),
+        };
+        let rate = self.pace.rewrite_bytes_per_second(pressure);
+        self.progress.set_rewrite_bytes_per_second(rate);
+    }
+
+    pub(super) fn scrubbed(&mut self, found: &Scrubbed, out: &mut ApplyOutputs<W>) {
+        if self.state.scrubbed(found) {
+            self.damaged = true;
+            self.raise_corrupt_alarm(out);
+        }
+    }
+
+    pub(super) fn job_abandoned(&mut self, why: &Abandoned) {
+        self.jobs_wait = true;
+        if let Some(state) = self.installation.job_abandoned() {
+            return state.given_up();
+        }
+        self.state.given_up();
+        // A rewrite reads live records only, so an unreadable one is a loss of data.
+        self.damaged |= matches!(why, Abandoned::Unreadable(_));
+        let (flushed, log_bytes) = self.before;
+        self.flushed = flushed;
+        self.log_bytes += log_bytes;
+    }
+
+    /// The next job for the keeper, if it is idle and one is due.
+    pub(super) fn next_job(&mut self) -> Option<StoreJob> {
+        if self.state.store().is_busy() || self.unconfigured || self.jobs_wait {
+            return None;
+        }
+        if self.installation.is_under_way() {
+            return self.installation.next_job(&self.state);
+        }
+        if self.flush_is_due() {
+            let with_index = self.state.wants_index();
+            return Some(self.flush(with_index));
+        }
+        self.before = (self.flushed, 0);
+        StoreJob::rewrite(&mut self.state).or_else(|| self.next_scrub())
+    }
+
+    fn next_scrub(&mut self) -> Option<StoreJob> {
+        if !self.pace.scrub_is_due() || !self.state.store().has_durable() {
+            return None;
+        }
+        let step = StoreJob::scrub(&mut self.state);
+        self.pace.scrub_begun(step.is_none());
+        step
+    }
+
+    /// Whether a flush is due. Each flush writes the small tables whole, so the log first has to
+    /// grow in proportion to them. A flush whose index or tables a rewrite waits for is due at
+    /// once.
+    fn flush_is_due(&self) -> bool {
+        let entries = self.applied.get() - self.flushed.get();
+        let tables = self.state.tables_bytes();
+        let store = self.state.store();
+        let waited_for = store.wants_new_sides()
+            || ((store.wants_index() || store.wants_flush()) && !self.state.compaction_pending());
+        self.log_bytes >= limits::STORE_FLUSH_BYTES.max(2 * tables)
+            || (entries >= self.flush_entries && self.log_bytes >= tables)
+            || waited_for
+    }
+
+    fn flush(&mut self, with_index: bool) -> StoreJob {
+        self.before = (self.flushed, self.log_bytes);
+        self.flushed = self.applied;
+        self.log_bytes = 0;
+        StoreJob::flush(&mut self.state, with_index)
+    }
+
+    /// A last flush before the process exits, which shortens the next start. `None` if there is
+    /// nothing to flush or the keeper is busy.
+    pub fn last_flush(&mut self) -> Option<StoreJob> {
+        let idle = !self.state.store().is_busy()
+            && !self.unconfigured
+            && !self.failed
+            && !self.jobs_wait
+            && !self.installation.is_under_way();
+        let changed = self.applied > self.flushed;
+        let behind = self.state.store().appended_since_index();
+        let with_index = behind >= limits::STORE_RECORDS_BEHIND_INDEX_MIN / 10;
+        (idle && changed).then(|| self.flush(with_index))
+    }
+}

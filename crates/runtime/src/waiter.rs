@@ -1,0 +1,80 @@
+//! The waiter of a task, through which an actor wakes it with its result.
+
+use crate::steps::{self, Steps};
+use std::time::Instant;
+use tenet_member::{Completions, Outcome, Waiter};
+use tenet_proto::ApiError;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+/// From this number of entries on, a task completes their waiters. For fewer it would cost more than
+/// it takes from the applier.
+const HANDED_OVER_ENTRIES_MIN: usize = 4;
+
+type Answer = (Result<Outcome, ApiError>, Option<Steps>);
+
+/// The waiter of a task.
+#[derive(Debug)]
+pub(crate) struct TaskWaiter {
+    sender: oneshot::Sender<Answer>,
+    /// When the consensus thread took it, if it waits for a write.
+    proposed: Option<Instant>,
+}
+
+/// The other end of a [`TaskWaiter`].
+pub(crate) struct Answered(oneshot::Receiver<Answer>);
+
+impl TaskWaiter {
+    pub(crate) fn new() -> (Self, Answered) {
+        let (sender, receiver) = oneshot::channel();
+        let waiter = TaskWaiter {
+            sender,
+            proposed: None,
+        };
+        (waiter, Answered(receiver))
+    }
+
+    /// Notes that the consensus thread has taken its write.
+    pub(crate) fn propose(&mut self, now: Instant) {
+        self.proposed = Some(now);
+    }
+
+    fn answer(self, result: Result<Outcome, ApiError>, committed: Option<Instant>) {
+        let steps = self.proposed.zip(committed);
+        let steps = steps.map(|(proposed, committed)| Steps {
+            proposed,
+            committed,
+        });
+        // The receiver is gone if the client has disconnected.
+        let _ = self.sender.send((result, steps));
+    }
+}
+
+impl Answered {
+    /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
+    pub(crate) async fn result(self) -> Result<Outcome, ApiError> {
+        let (result, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
+        steps::note(steps);
+        result
+    }
+}
+
+impl Waiter for TaskWaiter {
+    fn complete(self, result: Result<Outcome, ApiError>) {
+        self.answer(result, steps::batch_taken());
+    }
+
+    /// Hands them to a worker. That is one wake-up for the applier, and a connection finds all its
+    /// results when it runs.
+    fn complete_all(completions: Completions<Self>) {
+        let (entries, committed) = (completions.entries(), steps::batch_taken());
+        let deliver =
+            move || completions.deliver(|waiter, result| waiter.answer(result, committed));
+        match Handle::try_current() {
+            Ok(workers) if entries >= HANDED_OVER_ENTRIES_MIN => {
+                workers.spawn(async move { deliver() });
+            }
+            _ => deliver(),
+        }
+    }
+}
