@@ -325,6 +325,12 @@ pub const STORE_REWRITE_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;
 /// Bytes that are written to a file of the store before they are synced. On some file systems,
 /// syncs of the WAL wait for the un-synced data of other files.
 pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
+/// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
+pub const WAL_SYNC_SLOW_MS: u64 = 10;
+/// They then rest so many times as long as their last step took,
+pub const BACKGROUND_REST_STEPS: u32 = 3;
+/// but no longer than this, which is far below [`PEER_SNAPSHOT_PAUSE_MS`].
+pub const BACKGROUND_REST_MS_MAX: u64 = 500;
 /// Bytes that the scrub reads from the medium per second.
 pub const STORE_SCRUB_BYTES_PER_SECOND: u64 = 4 * 1024 * 1024;
 /// Bytes that the scrub reads at a time.

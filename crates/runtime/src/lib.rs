@@ -5,6 +5,7 @@
 //! runs disk operations in order, and exits the process after a fatal error.
 
 mod auth;
+mod background;
 mod cause;
 mod clock;
 mod data_dir;

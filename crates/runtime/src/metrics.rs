@@ -1,5 +1,6 @@
 //! The counters and histograms of a running member.
 
+use crate::disk::LogPressure;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub struct DiskMetrics {
     pub wal_bytes: Counter,
     /// Duration of the sync that commits a flush of the store, after its data was synced.
     pub commit: Timer,
+    pub(crate) pressure: LogPressure,
 }
 
 impl Default for DiskMetrics {
@@ -38,6 +40,7 @@ impl Default for DiskMetrics {
             wal_write: Timer::new(&DISK_SECONDS),
             wal_bytes: Counter::new(),
             commit: Timer::new(&DISK_SECONDS),
+            pressure: LogPressure::default(),
         }
     }
 }

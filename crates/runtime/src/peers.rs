@@ -5,6 +5,7 @@
 //! dropped, which Raft handles like a lost message. Messages from peers are queued for the
 //! consensus thread up to a limit of bytes; beyond it they are dropped, too.
 
+use crate::background;
 use crate::disk::ScratchFile;
 use crate::node::Node;
 use bytes::Bytes;
@@ -281,10 +282,11 @@ impl Node {
             }),
         };
         let (sender, pieces) = mpsc::channel(limits::SNAPSHOT_STEPS_WAITING_MAX);
-        tokio::task::spawn_blocking(move || match form {
-            Form::Entries => send_all(EntryStream::new(*export), &sender),
+        let disk = Arc::clone(&self.metrics().disk);
+        background::spawn("snapshot", move || match form {
+            Form::Entries => send_all(disk.pressure.paced(EntryStream::new(*export)), &sender),
             Form::File => match SnapshotFile::plan(*export) {
-                Ok(file) => send_all(file, &sender),
+                Ok(file) => send_all(disk.pressure.paced(file), &sender),
                 Err(error) => drop(sender.blocking_send(Err(error.to_string()))),
             },
         });

@@ -1,9 +1,10 @@
 //! The Snapshot call: streams the database file to a client, followed by its SHA-256.
 //!
-//! The file is generated on a blocking thread, which waits while the client is slower than it, and
+//! The file is generated on a background thread, which waits while the client is slower than it, and
 //! stops when the client disconnects or reads nothing for [`SNAPSHOT_UNREAD_MS`]. At most
 //! [`SNAPSHOTS_MAX`] run at once, since each holds one state and the pages that it is filling.
 
+use crate::background;
 use crate::node::{ETCD_CLUSTER_VERSION, Node};
 use bytes::Bytes;
 use ring::digest::{Context, SHA256};
@@ -12,7 +13,7 @@ use std::time::{Duration, Instant};
 use tenet_base::limits::{
     SNAPSHOT_BLOB_BYTES, SNAPSHOT_STEPS_WAITING_MAX, SNAPSHOT_UNREAD_MS, SNAPSHOTS_MAX,
 };
-use tenet_member::{ApplyInput, Outcome, SnapshotFile};
+use tenet_member::{ApplyInput, Outcome, SnapshotError, SnapshotFile};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::SnapshotResponse;
 use tokio::runtime::Handle;
@@ -67,12 +68,13 @@ impl Node {
         let (sender, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
         let (announce, announced) = tokio::sync::oneshot::channel();
         let node = self.clone();
-        tokio::task::spawn_blocking(move || {
+        background::spawn("snapshot", move || {
             let _permit = permit;
             let began = Instant::now();
             match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
+                    let file = node.metrics().disk.pressure.paced(file);
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
                         node.metrics().snapshots.record(began.elapsed());
                     }
@@ -94,7 +96,11 @@ impl Node {
 
 /// Generates the file and sends it with its checksum. Stops if the receiver is gone or takes
 /// nothing for `patience`. Returns whether everything was sent.
-fn make(file: SnapshotFile, to: &mpsc::Sender<Piece>, patience: Duration) -> bool {
+fn make(
+    file: impl Iterator<Item = Result<Bytes, SnapshotError>>,
+    to: &mpsc::Sender<Piece>,
+    patience: Duration,
+) -> bool {
     let runtime = Handle::current();
     let give = |piece: Piece| runtime.block_on(to.send_timeout(piece, patience)).is_ok();
     let mut sum = Context::new(&SHA256);

@@ -2,12 +2,11 @@
 //!
 //! It checks the free disk space at least every second, also between two steps of a job.
 
+use crate::background::lower_priority;
 use crate::disk::RealDisk;
 use crate::fatal;
 use crate::metrics::Metrics;
 use crate::threads::{Mail, Mailboxes, StoreInput, unpack};
-use nix::unistd::gettid;
-use rustix::process::{Pid, setpriority_process};
 use std::time::{Duration, Instant};
 use tenet_base::limits::SPACE_LOOK_MS;
 use tenet_member::{
@@ -17,8 +16,6 @@ use tenet_member::{
 use tenet_store::{Damage, Done};
 use tenet_wal::Position;
 
-/// Niceness of the thread. Under contention it gets about a third of a normal thread's CPU share.
-const NICE: i32 = 5;
 /// Longest sleep between two steps of a rewrite.
 const THROTTLE_MAX: Duration = Duration::from_millis(100);
 
@@ -46,14 +43,6 @@ pub(crate) fn run_keeper(mut thread: StoreThread<'_>) {
     }
 }
 
-/// Lowers the priority of this thread: no request waits for it.
-fn lower_priority() {
-    let thread = Pid::from_raw(gettid().as_raw());
-    if let Err(error) = setpriority_process(thread, NICE) {
-        tracing::warn!(%error, "failed to lower the priority of the store thread");
-    }
-}
-
 /// The keeper, its disk, and the state of the thread.
 pub(crate) struct StoreThread<'a> {
     pub(crate) keeper: Keeper,
@@ -73,30 +62,35 @@ pub(crate) struct StoreThread<'a> {
 impl StoreThread<'_> {
     /// Runs a job to its end. A rewrite is abandoned when the member stops.
     fn keep(&mut self, job: StoreJob) {
-        let can_be_abandoned = job.is_rewrite();
+        let is_rewrite = job.is_rewrite();
         let begin = Instant::now();
         let started = self.keeper.start(job, &mut self.disk);
         let mut result = self.or_exit(started);
         loop {
+            let step = Instant::now();
             result = result.or_else(|| self.pump());
             if let Some(result) = result {
                 return self.announce(result);
             }
-            self.throttle(begin);
-            if can_be_abandoned && self.mailboxes.is_stopping() {
-                return;
+            if is_rewrite {
+                self.throttle(begin, step);
+                if self.mailboxes.is_stopping() {
+                    return;
+                }
             }
             self.check_space();
         }
     }
 
-    /// Sleeps while a rewrite that began at `begin` is ahead of its permitted rate.
-    fn throttle(&self, begin: Instant) {
+    /// Sleeps while a rewrite that began at `begin` is ahead of its permitted rate, or while the log
+    /// needs the disk after a step that began at `step`.
+    fn throttle(&self, begin: Instant, step: Instant) {
         let rate = self.progress.rewrite_bytes_per_second().max(1);
         let due_ms = self.keeper.rewritten_bytes().saturating_mul(1_000) / rate;
         let ahead = Duration::from_millis(due_ms).saturating_sub(begin.elapsed());
         // Bounded, since the rate may change and other jobs wait for this thread.
-        std::thread::sleep(ahead.min(THROTTLE_MAX));
+        let rest = self.metrics.disk.pressure.rest(step, Instant::now());
+        std::thread::sleep(ahead.min(THROTTLE_MAX).max(rest));
     }
 
     fn or_exit(&self, result: Result<Option<JobResult>, KeeperError>) -> Option<JobResult> {

@@ -8,9 +8,11 @@
 //! WAL directory (`--wal-dir`) if there is one.
 
 mod closer;
+mod pressure;
 mod system;
 
 pub use closer::remove_large_file;
+pub(crate) use pressure::LogPressure;
 pub(crate) use system::uninterrupted;
 
 use crate::metrics::DiskMetrics;
@@ -200,7 +202,9 @@ impl RealDisk {
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
         if path.as_str().starts_with(WAL_DIR) {
-            self.metrics.wal_sync.record(begin.elapsed());
+            let took = begin.elapsed();
+            self.metrics.wal_sync.record(took);
+            self.metrics.pressure.synced(begin, took);
             self.evict_wal(path);
         } else if tenet_store::is_commit(path) {
             self.metrics.commit.record(begin.elapsed());
