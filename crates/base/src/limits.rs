@@ -359,6 +359,9 @@ pub const SPACE_TAKEN_PER_MS_MAX: u64 = 1024 * 1024;
 /// Records that a start may have to add to the stored index; a quarter of the index if that is
 /// more.
 pub const STORE_RECORDS_BEHIND_INDEX_MIN: u64 = 100_000;
+/// Bytes of such records for each entry of the index, about four times what the index takes in its
+/// file. Reading long records would otherwise be most of a start.
+pub const STORE_BYTES_BEHIND_INDEX_PER_ENTRY: u64 = 64;
 /// Largest manifest of a store that the reader accepts.
 pub const STORE_MANIFEST_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Target size of a chunk of a checkpoint.

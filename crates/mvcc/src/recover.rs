@@ -8,7 +8,7 @@
 
 use crate::Mvcc;
 use crate::import::is_mark;
-use crate::index::{Builder, Entry, Tree};
+use crate::index::{Builder, Entry, PREFETCH_KEYS_MAX, Tree};
 use crate::index_file::{KIND_END, KIND_ENTRIES, KIND_HEAD, MAGIC};
 use crate::record;
 use std::cmp::Ordering;
@@ -58,13 +58,19 @@ impl Mvcc {
         let behind = Rev::new(head.revision + 1, 0);
         let mut behind_index = 0;
         let mut newest_put = head.revision;
-        for found in view.scan(behind) {
-            let found = found?;
-            follow(&mut tree, &found, &cut).map_err(|reason| damaged(&path, 0, reason))?;
-            live.insert(found.place);
-            behind_index += 1;
-            if !found.tombstone {
-                newest_put = found.rev.main;
+        let mut records = view.scan(behind).peekable();
+        while records.peek().is_some() {
+            let group = records.by_ref().take(PREFETCH_KEYS_MAX);
+            let group = group.collect::<Result<Vec<_>, _>>()?;
+            let parsed = group.iter().filter_map(|found| record::parse(&found.data));
+            tree.prefetch(&parsed.map(|parts| parts.key).collect::<Vec<_>>());
+            for found in &group {
+                follow(&mut tree, found, &cut).map_err(|reason| damaged(&path, 0, reason))?;
+                live.insert(found.place);
+                behind_index += 1;
+                if !found.tombstone {
+                    newest_put = found.rev.main;
+                }
             }
         }
         store.recovered(&live, behind_index);

@@ -299,7 +299,10 @@ impl State {
     #[must_use]
     pub fn wants_index(&self) -> bool {
         let behind = self.store().appended_since_index();
-        let most = limits::STORE_RECORDS_BEHIND_INDEX_MIN.max(self.mvcc.index_entries() / 4);
+        let entries = self.mvcc.index_entries();
+        let record_bytes = self.store().size().live_bytes / entries.max(1);
+        let share = (record_bytes / limits::STORE_BYTES_BEHIND_INDEX_PER_ENTRY).max(4);
+        let most = limits::STORE_RECORDS_BEHIND_INDEX_MIN.max(entries / share);
         behind >= most
             || (self.store().wants_index() && !self.compaction_pending())
             || self.store().wants_new_sides()

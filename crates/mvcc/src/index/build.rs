@@ -14,8 +14,9 @@ const fn filled(max: usize) -> usize {
 /// Builds an index from entries in order of (key ascending, revision descending).
 #[derive(Debug, Default)]
 pub(crate) struct Builder {
-    keys: Vec<Vec<u8>>,
-    key_bytes: usize,
+    /// The keys of the current leaf, one after the other, and where each starts.
+    key_bytes: Vec<u8>,
+    key_starts: Vec<usize>,
     entries: Vec<Entry>,
     continues: bool,
     /// Finished leaves, each with the separator before it.
@@ -27,35 +28,37 @@ pub(crate) struct Builder {
 impl Builder {
     /// Adds the next entry.
     pub(crate) fn push(&mut self, key: &[u8], entry: Entry) {
-        let same = self.keys.last().is_some_and(|last| last == key);
+        let last = self.key_starts.last().map(|at| &self.key_bytes[*at..]);
+        let same = last == Some(key);
         let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
-            || self.key_bytes + key.len() > LEAF_KEY_BYTES_MAX;
+            || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
         let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
         if !self.entries.is_empty() && ((full && !same) || overfull) {
-            let last = self.keys.pop().unwrap_or_default();
-            let sep = Sep::between(KeyRef::of(&last), KeyRef::of(key), entry.rev());
-            self.keys.push(last);
+            let last = KeyRef::of(last.unwrap_or_default());
+            let sep = Sep::between(last, KeyRef::of(key), entry.rev());
             self.end_leaf();
             self.sep = Some(sep);
             self.continues = same;
         }
-        if !same || self.keys.is_empty() {
-            self.keys.push(key.to_vec());
-            self.key_bytes += key.len();
+        if !same || self.key_starts.is_empty() {
+            self.key_starts.push(self.key_bytes.len());
+            self.key_bytes.extend_from_slice(key);
         }
         self.entries.push(Entry {
-            key: (self.keys.len() - 1) as u16,
+            key: (self.key_starts.len() - 1) as u16,
             ..entry
         });
     }
 
     fn end_leaf(&mut self) {
-        let keys: Vec<KeyRef<'_>> = self.keys.iter().map(|key| KeyRef::of(key)).collect();
+        self.key_starts.push(self.key_bytes.len());
+        let key = |ends: &[usize]| KeyRef::of(&self.key_bytes[ends[0]..ends[1]]);
+        let keys: Vec<KeyRef<'_>> = self.key_starts.windows(2).map(key).collect();
         let leaf = Leaf::pack(&keys, &self.entries, self.continues);
         self.leaves
             .push((self.sep.take(), Child::new(Node::Leaf(leaf))));
-        self.keys.clear();
-        self.key_bytes = 0;
+        self.key_starts.clear();
+        self.key_bytes.clear();
         self.entries.clear();
     }
 
