@@ -10,7 +10,7 @@ use crate::activity::Activity;
 use crate::audit::{Audit, Audited, revision_of};
 use crate::metrics::{CallMetrics, MethodCounters};
 use crate::slow::{Described, SlowLog};
-use crate::{Backend, Call, Kind, Method, StepTimes, TracedCall, Tracer, trace};
+use crate::{Backend, Call, Kind, Method, StepTimes, TracedCall, Tracer};
 use bytes::Bytes;
 use prost::Message;
 use std::time::Duration;
@@ -245,12 +245,12 @@ impl Record<'_> {
             audit.ended(&audited, request, code, took);
         }
         if let (Some(tracer), Some(call)) = (self.observers.tracer, self.traced.take()) {
-            let work = trace::work(call.method, request);
             tracer.ended(TracedCall {
-                call: &call,
+                call,
+                request: request.clone(),
+                since: since.into_std(),
                 code,
                 took,
-                work,
                 steps: self.steps,
             });
         }

@@ -4,7 +4,7 @@ use crate::method::{decode_again as of, only_ranges};
 use crate::{Call, Method, StepTimes, TraceContext};
 use bytes::Bytes;
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tenet_base::limits::TRACED_KEY_BYTES_MAX;
 use tenet_cli::log::Field;
 use tenet_proto::Code;
@@ -17,17 +17,27 @@ type Work = (&'static str, Vec<(&'static str, Field)>);
 
 /// A call that has ended.
 #[derive(Debug)]
-pub struct TracedCall<'a> {
+pub struct TracedCall {
     /// The call.
-    pub call: &'a Call,
+    pub call: Box<Call>,
+    /// Its encoded request.
+    pub request: Bytes,
     /// Its result.
     pub code: Code,
+    /// When it began.
+    pub since: Instant,
     /// Its duration.
     pub took: Duration,
-    /// What it did, as etcd names it. It has no name for some methods.
-    pub work: Option<Work>,
     /// How long its steps took, if it wrote.
     pub steps: Option<StepTimes>,
+}
+
+impl TracedCall {
+    /// What it did, as etcd names it. It has no name for some methods.
+    #[must_use]
+    pub fn work(&self) -> Option<Work> {
+        work(self.call.method, &self.request)
+    }
 }
 
 /// Records calls as spans of a trace.
@@ -36,11 +46,11 @@ pub trait Tracer: fmt::Debug + Send + Sync {
     fn samples(&self, parent: Option<&TraceContext>) -> bool;
 
     /// Records a traced call that has ended now. It must not block.
-    fn ended(&self, call: TracedCall<'_>);
+    fn ended(&self, call: TracedCall);
 }
 
 /// etcd's name and attributes for what a call does. It has none for some methods.
-pub(crate) fn work(method: Method, request: &Bytes) -> Option<Work> {
+fn work(method: Method, request: &Bytes) -> Option<Work> {
     Some(match method {
         Method::KvRange | Method::KvRangeStream => {
             let r: pb::RangeRequest = of(request)?;

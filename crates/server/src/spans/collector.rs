@@ -1,4 +1,4 @@
-//! Gathers encoded spans and sends them to the collector, one request at a time.
+//! Gathers traced calls, encodes their spans and sends them to the collector, one request at a time.
 //!
 //! A collector that is slow or gone loses spans, and delays no call.
 
@@ -8,6 +8,7 @@ use std::time::Duration;
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use tenet_api::TracedCall;
 use tenet_base::limits::{SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX};
 use tokio::sync::Notify;
 use tokio::time::timeout;
@@ -32,6 +33,13 @@ const GATHER: Duration = Duration::from_secs(1);
 const REQUEST: Duration = Duration::from_secs(10);
 /// How long a member that stops waits for the collector.
 const CLOSE: Duration = Duration::from_secs(1);
+/// Bytes that hold the spans of most calls.
+const CALL_BYTES: usize = 1_024;
+/// Calls that are encoded together. For one call in a hundred the encoder is in no cache, which makes
+/// it several times as slow.
+const GROUP_CALLS: usize = 32;
+/// A call with a longer request does not wait for its group, which would keep the request in memory.
+const GROUPED_REQUEST_BYTES_MAX: usize = 16 * 1024;
 
 /// The way to a collector.
 #[derive(Debug)]
@@ -39,6 +47,8 @@ pub(super) struct Collector {
     channel: Channel,
     headers: MetadataMap,
     settings: TracingSettings,
+    /// Calls that are not encoded yet.
+    group: Mutex<Vec<TracedCall>>,
     waiting: Mutex<Vec<u8>>,
     /// The waiting spans fill a request.
     full: Notify,
@@ -59,6 +69,7 @@ impl Collector {
                 .connect_lazy(),
             headers: headers(&given.unwrap_or_default()),
             settings: settings.clone(),
+            group: Mutex::default(),
             waiting: Mutex::default(),
             full: Notify::new(),
             stop: Notify::new(),
@@ -68,11 +79,25 @@ impl Collector {
         Ok(collector)
     }
 
-    /// Queues the spans of a call, unless too many wait.
-    pub(super) fn add(&self, spans: &[u8]) {
+    /// Queues a call.
+    pub(super) fn add(&self, call: TracedCall) {
+        let is_long = call.request.len() > GROUPED_REQUEST_BYTES_MAX;
+        let mut group = self.group.lock();
+        group.push(call);
+        if is_long || group.len() >= GROUP_CALLS {
+            let calls = std::mem::replace(&mut *group, Vec::with_capacity(GROUP_CALLS));
+            drop(group);
+            self.encode(&calls);
+        }
+    }
+
+    /// Queues the spans of calls, unless too many wait.
+    fn encode(&self, calls: &[TracedCall]) {
+        let mut spans = Vec::with_capacity(calls.len() * CALL_BYTES);
+        super::encode(calls, &mut spans);
         let mut waiting = self.waiting.lock();
         if waiting.len() + spans.len() <= SPANS_WAITING_BYTES_MAX {
-            waiting.extend_from_slice(spans);
+            waiting.extend_from_slice(&spans);
         }
         if waiting.len() >= SPANS_SENT_BYTES {
             self.full.notify_one();
@@ -110,8 +135,11 @@ impl Collector {
     }
 
     fn take(&self) -> Vec<u8> {
-        let next = Vec::with_capacity(SPANS_SENT_BYTES * 5 / 4);
-        std::mem::replace(&mut self.waiting.lock(), next)
+        let calls = std::mem::take(&mut *self.group.lock());
+        self.encode(&calls);
+        let mut waiting = self.waiting.lock();
+        let next = Vec::with_capacity(waiting.len() * 5 / 4);
+        std::mem::replace(&mut waiting, next)
     }
 
     async fn send(&self, spans: Vec<u8>) -> Result<(), Status> {
@@ -153,6 +181,9 @@ fn headers(text: &str) -> MetadataMap {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use prost::Message as _;
+    use tenet_api::{Call, Method, Origin};
+    use tenet_proto::etcdserverpb::PutRequest;
 
     #[test]
     fn headers_are_decoded_and_invalid_ones_left_out() {
@@ -161,10 +192,35 @@ mod tests {
         assert_eq!(headers.get("authorization").unwrap(), "Basic YQ==");
     }
 
+    fn traced(key_bytes: usize) -> TracedCall {
+        let put = PutRequest {
+            key: vec![b'k'; key_bytes].into(),
+            ..PutRequest::default()
+        };
+        TracedCall {
+            call: Box::new(Call::of_server(Method::KvPut, Origin::Client)),
+            request: put.encode_to_vec().into(),
+            code: tenet_proto::Code::Ok,
+            since: std::time::Instant::now(),
+            took: Duration::ZERO,
+            steps: None,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_short_call_waits_for_its_group_until_the_next_request() {
+        let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
+        collector.add(traced(GROUPED_REQUEST_BYTES_MAX));
+        assert!(collector.group.lock().is_empty() && !collector.take().is_empty());
+        collector.add(traced(1));
+        assert!(collector.waiting.lock().is_empty() && !collector.take().is_empty());
+    }
+
     #[tokio::test]
     async fn spans_that_are_not_sent_have_a_limit() {
         let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
-        (0..SPANS_WAITING_BYTES_MAX / 512).for_each(|_| collector.add(&[0; 1024]));
-        assert_eq!(collector.take().len(), SPANS_WAITING_BYTES_MAX);
+        (0..SPANS_WAITING_BYTES_MAX / 512).for_each(|_| collector.add(traced(1_000)));
+        let nearly = SPANS_WAITING_BYTES_MAX - 2 * GROUP_CALLS * CALL_BYTES;
+        assert!((nearly..=SPANS_WAITING_BYTES_MAX).contains(&collector.take().len()));
     }
 }

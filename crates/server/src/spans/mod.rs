@@ -8,7 +8,7 @@ mod otlp;
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use tenet_api::{StepTimes, TraceContext, TracedCall, Tracer, code_name};
 use tenet_base::Rng as _;
@@ -19,8 +19,6 @@ use collector::Collector;
 use otlp::Span;
 
 const MILLION: u64 = 1_000_000;
-/// Bytes that hold the spans of most calls.
-const CALL_BYTES: usize = 1_024;
 
 /// The spans of a member.
 #[derive(Debug)]
@@ -56,45 +54,52 @@ impl Tracer for Spans {
         }
     }
 
-    fn ended(&self, traced: TracedCall<'_>) {
-        let mut out = Vec::with_capacity(CALL_BYTES);
-        let call = encode_call(&traced, &mut out);
-        if let Some((name, fields)) = &traced.work {
-            let work = child(&call, name);
-            work.encode(&mut out, |attributes| {
-                for (name, value) in fields {
-                    attributes.add(name, value);
-                }
-            });
-            let mut start = work.start;
-            let steps = traced.steps.iter().flat_map(StepTimes::in_order);
-            for (name, took) in StepTimes::NAMES.into_iter().zip(steps) {
-                let step = Span {
-                    start,
-                    took,
-                    ..child(&work, name)
-                };
-                step.encode(&mut out, |_| {});
-                start += took;
+    fn ended(&self, traced: TracedCall) {
+        self.collector.add(traced);
+    }
+}
+
+/// Appends the spans of calls.
+fn encode(calls: &[TracedCall], out: &mut Vec<u8>) {
+    let (now, unix_now) = (Instant::now(), UNIX_EPOCH.elapsed().unwrap_or_default());
+    for traced in calls {
+        let start = unix_now.saturating_sub(now - traced.since);
+        let call = encode_call(traced, start, out);
+        let Some((name, fields)) = traced.work() else {
+            continue;
+        };
+        let work = child(&call, name);
+        work.encode(out, |attributes| {
+            for (name, value) in &fields {
+                attributes.add(name, value);
             }
+        });
+        let mut start = work.start;
+        let steps = traced.steps.iter().flat_map(StepTimes::in_order);
+        for (name, took) in StepTimes::NAMES.into_iter().zip(steps) {
+            let step = Span {
+                start,
+                took,
+                ..child(&work, name)
+            };
+            step.encode(out, |_| {});
+            start += took;
         }
-        self.collector.add(&out);
     }
 }
 
 /// Appends the span of a whole call, and returns it.
-fn encode_call(traced: &TracedCall<'_>, out: &mut Vec<u8>) -> Span {
-    let (call, code) = (traced.call, traced.code as usize);
+fn encode_call(traced: &TracedCall, start: Duration, out: &mut Vec<u8>) -> Span {
+    let (call, code) = (&traced.call, traced.code as usize);
     let (row, client) = (call.method.description(), call.trace.as_deref());
     let new_trace = || u128::from(new_id()) << 64 | u128::from(new_id());
-    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
     let span = Span {
         trace: client.map_or_else(new_trace, |client| client.trace_id),
         id: new_id(),
         parent: client.map(|client| client.parent_id),
         name: row.path.trim_start_matches('/'),
         is_call: true,
-        start: now.saturating_sub(traced.took),
+        start,
         took: traced.took,
         error: (code != 0).then(|| code_name(code)),
     };

@@ -1,11 +1,13 @@
 //! Encodes spans in the format of OTLP (`opentelemetry.proto.trace.v1`).
 //!
 //! Fields go straight into one buffer. OpenTelemetry's library builds each span twice as a tree of
-//! owned values, which costs more than the call that is traced.
+//! owned values.
 
 use std::time::Duration;
 
-use prost::encoding::{WireType, encode_key, encode_varint, fixed32, fixed64, int64};
+use prost::encoding::{
+    WireType, encode_key, encode_varint, encoded_len_varint, fixed32, fixed64, int64,
+};
 use tenet_cli::log::Field;
 
 const KIND_INTERNAL: i64 = 1;
@@ -134,13 +136,33 @@ fn bytes(field: u32, value: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(value);
 }
 
-/// Appends a nested message. Its length is known last, and is then moved in front of it.
+/// Appends a nested message. Its length is known last; most have one byte for it.
 fn message(field: u32, out: &mut Vec<u8>, content: impl FnOnce(&mut Vec<u8>)) {
     encode_key(field, WireType::LengthDelimited, out);
-    let start = out.len();
+    let place = out.len();
+    out.push(0);
     content(out);
-    let end = out.len();
-    encode_varint((end - start) as u64, out);
-    let length_bytes = out.len() - end;
-    out[start..].rotate_right(length_bytes);
+    let len = out.len() - place - 1;
+    let len_bytes = encoded_len_varint(len as u64);
+    if len_bytes > 1 {
+        out.resize(place + len_bytes + len, 0);
+        out.copy_within(place + 1..place + 1 + len, place + len_bytes);
+    }
+    encode_varint(len as u64, &mut &mut out[place..]);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_nested_message_has_its_length_however_long_that_is() {
+        for len in [0, 127, 128, 16_383, 16_384] {
+            let content: Vec<u8> = (0..len).map(|at| at as u8).collect();
+            let (mut nested, mut plain) = (vec![9], vec![9]);
+            message(2, &mut nested, |out| out.extend(&content));
+            bytes(2, &content, &mut plain);
+            assert_eq!(nested, plain, "{len}");
+        }
+    }
 }
