@@ -76,7 +76,7 @@ impl BrowseService for LocalMember {
         request: pb::SearchRequest,
     ) -> Result<impl Messages<pb::SearchResponse> + 'static, Status> {
         let span = self.admit(request.span.as_ref()).await?;
-        let (who, searched) = (self.user_of(call).into_owned(), span.clone());
+        let (who, searched) = (self.user_of(call), span.clone());
         let compiled = self
             .node
             .browse(&span, &who, move |_| Ok(Search::new(&searched, &request)));

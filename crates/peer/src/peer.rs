@@ -197,10 +197,11 @@ impl Peer {
                 .report_snapshot(self.contact.id, false);
             return;
         }
-        let (contact, busy) = (self.contact.clone(), self.snapshot.clone());
+        let report = snapshot::Report::new(self.contact.clone());
+        let busy = snapshot::Busy(self.snapshot.clone());
         self.tasks.lock().spawn(
             &self.contact.shared.runtime,
-            snapshot::send(contact, snapshot::Busy(busy), message, form, database),
+            snapshot::send(report, busy, message, form, database),
         );
     }
 }

@@ -41,12 +41,21 @@ impl Drop for Busy {
 }
 
 /// Reports the result to Raft when dropped, also if the task is aborted.
-struct Report<'a> {
-    contact: &'a Contact,
+pub(crate) struct Report {
+    contact: Arc<Contact>,
     arrived: bool,
 }
 
-impl Drop for Report<'_> {
+impl Report {
+    pub(crate) fn new(contact: Arc<Contact>) -> Report {
+        Report {
+            contact,
+            arrived: false,
+        }
+    }
+}
+
+impl Drop for Report {
     fn drop(&mut self) {
         let handler = &self.contact.shared.handler;
         if !self.arrived {
@@ -56,15 +65,16 @@ impl Drop for Report<'_> {
     }
 }
 
-/// Sends a snapshot, and reports the result.
+/// Sends a snapshot, and reports the result. `busy` is dropped before `report`, since Raft may send
+/// the next snapshot right after the report.
 pub(crate) async fn send(
-    contact: Arc<Contact>,
+    mut report: Report,
     busy: Busy,
     message: Message,
     form: Form,
     database: DatabaseStream,
 ) {
-    let began = Instant::now();
+    let (contact, began) = (Arc::clone(&report.contact), Instant::now());
     let index = message
         .snapshot
         .as_ref()
@@ -73,12 +83,6 @@ pub(crate) async fn send(
     let _one = InFlightGuard::new(contact.counts.clone(), |counts| {
         &counts.snapshots_being_sent
     });
-    // The report is made when this is dropped, at the end. `busy` is dropped before that, since
-    // Raft may send the next snapshot right after the report.
-    let mut report = Report {
-        contact: &contact,
-        arrived: false,
-    };
     tracing::info!(
         "snapshot-index" = index,
         "remote-peer-id" = %contact.id,
