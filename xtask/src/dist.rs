@@ -15,8 +15,10 @@ use std::env;
 /// The oldest C library that a portable binary runs with: that of RHEL 7, and the oldest that Rust
 /// supports.
 const GLIBC_MIN: &str = "2.17";
-/// The directory of the files, relative to the repository.
+/// The directory of the files, relative to the repository. For another processor its name is added.
 const FOLDER: &str = "target/dist";
+/// The processors that portable binaries are built for, as Rust names them.
+const ARCHITECTURES: [&str; 2] = ["x86_64", "aarch64"];
 const BINARY: &str = "tenet";
 const SYMBOLS: &str = "tenet.debug";
 const PARTS: &str = "tenet.cdx.json";
@@ -27,26 +29,44 @@ pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
     match args {
         [] => {
             build(repo, &["build"])?;
-            pack(repo, FOLDER)
+            pack(repo, FOLDER, env::consts::ARCH)
         }
-        [flag] if flag == "--portable" => portable(repo),
-        _ => Err(Failure::Text("usage: cargo xtask dist [--portable]".into())),
+        [flag] if flag == "--portable" => portable(repo, env::consts::ARCH),
+        [flag, arch] if flag == "--portable" && ARCHITECTURES.contains(&&**arch) => {
+            portable(repo, arch)
+        }
+        _ => Err(Failure::Text(format!(
+            "usage: cargo xtask dist [--portable [{}]]",
+            ARCHITECTURES.join("|")
+        ))),
     }
 }
 
 /// Builds with Zig as the C compiler and linker, which has the symbols of every version of glibc.
-fn portable(repo: &Repo) -> Result<(), Failure> {
-    if let Err(why) = repo.output(".", "cargo-zigbuild", ["--version"]) {
-        return Err(Failure::Text(format!(
-            "{why}; install it with `pip install -r packaging/zig.txt`"
-        )));
+fn portable(repo: &Repo, arch: &str) -> Result<(), Failure> {
+    let binutils = format!("binutils-{}-linux-gnu", arch.replace('_', "-"));
+    for (program, remedy) in [
+        ("cargo-zigbuild", "`pip install -r packaging/zig.txt`"),
+        (&objcopy(arch), &format!("the package {binutils}")),
+    ] {
+        if let Err(why) = repo.output(".", program, ["--version"]) {
+            return Err(Failure::Text(format!("{why}; install it with {remedy}")));
+        }
     }
-    let target = format!("{}-unknown-linux-gnu", env::consts::ARCH);
+    let target = format!("{arch}-unknown-linux-gnu");
     build(
         repo,
         &["zigbuild", "--target", &format!("{target}.{GLIBC_MIN}")],
     )?;
-    pack(repo, &format!("target/{target}/dist"))
+    pack(repo, &format!("target/{target}/dist"), arch)
+}
+
+/// The name of the `objcopy` that reads binaries for a processor.
+fn objcopy(arch: &str) -> String {
+    match arch == env::consts::ARCH {
+        true => "objcopy".to_owned(),
+        false => format!("{arch}-linux-gnu-objcopy"),
+    }
 }
 
 fn build(repo: &Repo, command: &[&str]) -> Result<(), Failure> {
@@ -58,22 +78,27 @@ fn build(repo: &Repo, command: &[&str]) -> Result<(), Failure> {
 }
 
 /// Writes all files from the binary that cargo has put into the folder `built`.
-fn pack(repo: &Repo, built: &str) -> Result<(), Failure> {
-    repo.write(&format!("{FOLDER}/{PARTS}"), &parts::list(repo, BINARY)?)?;
+fn pack(repo: &Repo, built: &str, arch: &str) -> Result<(), Failure> {
+    let folder = &match arch == env::consts::ARCH {
+        true => FOLDER.to_owned(),
+        false => format!("{FOLDER}-{arch}"),
+    };
+    let objcopy = &objcopy(arch);
+    repo.write(&format!("{folder}/{PARTS}"), &parts::list(repo, BINARY)?)?;
     let built = repo.path(built).join(BINARY).display().to_string();
     let link = format!("--add-gnu-debuglink={SYMBOLS}");
-    repo.output(FOLDER, "objcopy", ["--only-keep-debug", &built, SYMBOLS])?;
+    repo.output(folder, objcopy, ["--only-keep-debug", &built, SYMBOLS])?;
     // Not in place: the binary may be a hard link to the file that cargo keeps for the next run.
     repo.output(
-        FOLDER,
-        "objcopy",
+        folder,
+        objcopy,
         ["--strip-debug", &link, &built, "stripped"],
     )?;
-    repo.output(FOLDER, "mv", ["stripped", BINARY])?;
-    let sums = repo.output(FOLDER, "sha256sum", [BINARY, SYMBOLS, PARTS])?;
-    repo.write(&format!("{FOLDER}/{SUMS}"), &sums)?;
+    repo.output(folder, "mv", ["stripped", BINARY])?;
+    let sums = repo.output(folder, "sha256sum", [BINARY, SYMBOLS, PARTS])?;
+    repo.write(&format!("{folder}/{SUMS}"), &sums)?;
     for name in [BINARY, SYMBOLS, PARTS, SUMS] {
-        say(&format!("{}", repo.path(FOLDER).join(name).display()));
+        say(&format!("{}", repo.path(folder).join(name).display()));
     }
     Ok(())
 }
