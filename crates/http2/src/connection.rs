@@ -108,7 +108,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H> Connection<S, H> {
     pub fn poll_read(
         &mut self,
         cx: &mut Context<'_>,
-        keep: impl FnMut(&RequestHead) -> H,
+        keep: impl FnMut(RequestHead<'_>) -> H,
     ) -> Poll<Ended> {
         let mut streams = self.streams.lock();
         streams.idle_writer = None;
@@ -149,10 +149,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H> Connection<S, H> {
     fn receive(
         &mut self,
         bytes: &[u8],
-        mut keep: impl FnMut(&RequestHead) -> H,
+        mut keep: impl FnMut(RequestHead<'_>) -> H,
     ) -> Result<(), Violation> {
         let streams = &mut *self.streams.lock();
-        let mut accept = |id, head: &RequestHead| self.waiting.push_back((id, keep(head)));
+        let mut accept = |id, head: RequestHead<'_>| self.waiting.push_back((id, keep(head)));
         match self.receiver.receive(bytes, streams, &mut accept) {
             Ok(rest) => self.partial = rest.to_vec(),
             Err(violation) => {

@@ -8,7 +8,7 @@ use crate::frame::{
     HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, PREFACE, Reason, StreamId, U31_MAX, Violation, flag,
     kind, setting,
 };
-use crate::head::{Flaw, RequestHead};
+use crate::head::{FieldList, Flaw, RequestHead};
 use crate::hpack::{Decoder, Fields};
 use crate::pings::{Activity, PingLimiter};
 use crate::streams::{Part, Streams};
@@ -22,8 +22,8 @@ const PRIORITY_BYTES: usize = 5;
 const WRONG_SIZE: Violation = Violation::new(Reason::FrameSize, "a frame has the wrong length");
 
 /// Takes the requests that the frames open.
-pub(crate) trait Accept: FnMut(StreamId, &RequestHead) {}
-impl<F: FnMut(StreamId, &RequestHead)> Accept for F {}
+pub(crate) trait Accept: FnMut(StreamId, RequestHead<'_>) {}
+impl<F: FnMut(StreamId, RequestHead<'_>)> Accept for F {}
 
 /// What the client has to send next.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ enum Drain {
 pub(crate) struct Receiver {
     expected: Expected,
     decoder: Decoder,
-    head: RequestHead,
+    fields: FieldList,
     /// The highest stream that the client has opened.
     last: StreamId,
     streams_max: usize,
@@ -71,7 +71,7 @@ impl Receiver {
         Receiver {
             expected: Expected::Preface,
             decoder: Decoder::new(),
-            head: RequestHead::default(),
+            fields: FieldList::default(),
             last: StreamId::default(),
             streams_max: options.streams_max as usize,
             pings: PingLimiter::new(options.ping_interval_min),
@@ -257,7 +257,9 @@ impl Receiver {
         streams: &mut Streams,
         accept: &mut impl Accept,
     ) -> Result<(), Violation> {
-        let decoded = self.decoder.decode(block, |field| self.head.add(field));
+        let decoded = self
+            .decoder
+            .decode(block, |field, buffer| self.fields.add(field, buffer));
         let malformed = "a header block cannot be decoded";
         decoded.ok_or(Violation::new(Reason::Compression, malformed))?;
         let (id, ends) = (first.stream, first.has(flag::END_STREAM));
@@ -270,18 +272,23 @@ impl Receiver {
         } else {
             streams.reset(id, Reason::Protocol);
         }
-        self.head.clear();
+        self.fields.clear();
+        self.decoder.end_block();
         Ok(())
     }
 
-    /// Opens the stream of the request in `head`, or refuses it.
+    /// Opens the stream of the request in `fields`, or refuses it.
     fn request(&self, id: StreamId, ends: bool, streams: &mut Streams, accept: &mut impl Accept) {
         if self.is_drained() || streams.count() >= self.streams_max {
             return streams.output.reset(id, Reason::RefusedStream);
         }
         streams.open(id, ends);
-        match self.head.flaw() {
-            None => accept(id, &self.head),
+        let head = RequestHead {
+            list: &self.fields,
+            buffer: self.decoder.buffer(),
+        };
+        match head.flaw() {
+            None => accept(id, head),
             Some(Flaw::Malformed) => streams.reset(id, Reason::Protocol),
             Some(Flaw::TooLarge) => {
                 let fields = Fields::default().with(":status", "431");

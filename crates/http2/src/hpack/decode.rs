@@ -1,50 +1,75 @@
 //! Decodes header blocks.
 //!
-//! A gRPC client sends most fields as one byte, an index of the dynamic table. Such a field is lent
-//! from the table, and its characters were checked when it was added.
+//! A gRPC client sends most fields as one byte, an index of the dynamic table. Such a field is neither
+//! copied nor checked again: all literals are decoded into one buffer, and fields are places in it.
+//!
+//! Invariant: the places of a block's fields are valid until [`Decoder::end_block`], also those of
+//! fields that were evicted meanwhile.
 
 use super::table::STATIC_TABLE;
 use super::{TABLE_BYTES_DEFAULT, field_bytes, huffman};
 use std::collections::VecDeque;
 
-/// A decoded field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Field<'a> {
-    pub(crate) name: &'a [u8],
-    pub(crate) value: &'a [u8],
-    /// Whether name and value have only the characters that HTTP/2 allows.
-    pub(crate) is_valid: bool,
+/// Bytes that the buffer may have beyond the size of the table before it is rebuilt.
+const SLACK_BYTES: usize = 1024;
+
+/// A name or a value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Text {
+    Static(&'static str),
+    /// Its start and end in the buffer of the decoder.
+    Buffered(u32, u32),
 }
 
-/// A field of the dynamic table.
-#[derive(Debug)]
-struct Entry {
-    /// The name, then the value.
-    text: Box<[u8]>,
-    name_bytes: usize,
-    is_valid: bool,
-}
-
-impl Entry {
-    fn field(&self) -> Field<'_> {
-        let (name, value) = self.text.split_at(self.name_bytes);
-        Field {
-            name,
-            value,
-            is_valid: self.is_valid,
+impl Text {
+    /// Its bytes.
+    #[inline]
+    pub(crate) fn of(self, buffer: &[u8]) -> &[u8] {
+        match self {
+            Text::Static(text) => text.as_bytes(),
+            Text::Buffered(start, end) => &buffer[start as usize..end as usize],
         }
     }
 
-    fn table_bytes(&self) -> usize {
-        field_bytes(&self.text, &[])
+    #[inline]
+    fn len(self) -> usize {
+        match self {
+            Text::Static(text) => text.len(),
+            Text::Buffered(start, end) => (end - start) as usize,
+        }
+    }
+}
+
+/// A decoded field.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Field {
+    pub(crate) name: Text,
+    pub(crate) value: Text,
+    /// Whether each has only the characters that HTTP/2 allows.
+    is_name_valid: bool,
+    is_value_valid: bool,
+}
+
+impl Field {
+    pub(crate) fn is_valid(&self) -> bool {
+        self.is_name_valid && self.is_value_valid
+    }
+
+    /// Its size in the table, and in a list of fields.
+    #[inline]
+    pub(crate) fn size_bytes(&self) -> usize {
+        field_bytes(self.name.len(), self.value.len())
     }
 }
 
 /// The decoder of one connection.
 #[derive(Debug)]
 pub(crate) struct Decoder {
+    buffer: Vec<u8>,
+    /// No field of the table is in the buffer behind this.
+    table_end: usize,
     /// The dynamic table, newest first.
-    table: VecDeque<Entry>,
+    table: VecDeque<Field>,
     table_bytes: usize,
     table_bytes_max: usize,
 }
@@ -52,85 +77,119 @@ pub(crate) struct Decoder {
 impl Decoder {
     pub(crate) fn new() -> Decoder {
         Decoder {
+            buffer: Vec::new(),
+            table_end: 0,
             table: VecDeque::new(),
             table_bytes: 0,
             table_bytes_max: TABLE_BYTES_DEFAULT,
         }
     }
 
-    /// Calls `visit` with each field of a whole block. `None` if the block is malformed; the table
-    /// is then no longer that of the client.
+    /// What [`Text::of`] needs.
+    pub(crate) fn buffer(&self) -> &[u8] {
+        &self.buffer
+    }
+
+    /// Calls `visit` with each field of a whole block, and the buffer. `None` if the block is
+    /// malformed; the table is then no longer that of the client.
     pub(crate) fn decode(
         &mut self,
         mut block: &[u8],
-        mut visit: impl FnMut(Field<'_>),
+        mut visit: impl FnMut(&Field, &[u8]),
     ) -> Option<()> {
         while let Some(0x20..0x40) = block.first() {
             let size = integer(&mut block, 5).filter(|size| *size <= TABLE_BYTES_DEFAULT)?;
             self.table_bytes_max = size;
             self.evict();
         }
-        let mut text = Vec::new();
         while let Some(first) = block.first() {
-            match first {
-                0x80.. => visit(self.get(integer(&mut block, 7)?)?),
+            let field = match first {
+                0x80.. => self.get(integer(&mut block, 7)?)?,
                 0x40.. => {
-                    let field = self.literal(&mut block, 6, &mut text)?;
-                    visit(field);
+                    let field = self.literal(&mut block, 6)?;
                     self.insert(field);
+                    field
                 }
                 // The size may change only at the start of a block.
                 0x20.. => return None,
-                _ => visit(self.literal(&mut block, 4, &mut text)?),
-            }
+                _ => self.literal(&mut block, 4)?,
+            };
+            visit(&field, &self.buffer);
         }
         Some(())
     }
 
+    /// Forgets the fields of the last block that are not in the table.
     #[inline]
-    fn get(&self, index: usize) -> Option<Field<'_>> {
+    pub(crate) fn end_block(&mut self) {
+        if self.buffer.len() > self.table_bytes + SLACK_BYTES {
+            self.rebuild_buffer();
+        }
+        self.buffer.truncate(self.table_end);
+    }
+
+    #[cold]
+    fn rebuild_buffer(&mut self) {
+        let old = std::mem::replace(&mut self.buffer, Vec::with_capacity(self.table_bytes));
+        for field in &mut self.table {
+            for text in [&mut field.name, &mut field.value] {
+                let start = self.buffer.len() as u32;
+                self.buffer.extend_from_slice(text.of(&old));
+                *text = Text::Buffered(start, self.buffer.len() as u32);
+            }
+        }
+        self.table_end = self.buffer.len();
+    }
+
+    #[inline]
+    fn get(&self, index: usize) -> Option<Field> {
         let at = index.checked_sub(1)?;
         match STATIC_TABLE.get(at) {
             Some((name, value)) => Some(Field {
-                name: name.as_bytes(),
-                value: value.as_bytes(),
-                is_valid: true,
+                name: Text::Static(name),
+                value: Text::Static(value),
+                is_name_valid: true,
+                is_value_valid: true,
             }),
-            None => self.table.get(at - STATIC_TABLE.len()).map(Entry::field),
+            None => self.table.get(at - STATIC_TABLE.len()).copied(),
         }
     }
 
-    /// Decodes a field with a literal value into `text`. The index of its name has so many bits.
-    fn literal<'a>(
-        &self,
-        block: &mut &[u8],
-        index_bits: u32,
-        text: &'a mut Vec<u8>,
-    ) -> Option<Field<'a>> {
-        text.clear();
-        text.reserve(128);
-        match integer(block, index_bits)? {
-            0 => string(block, text)?,
-            index => text.extend_from_slice(self.get(index)?.name),
-        }
-        let name_bytes = text.len();
-        string(block, text)?;
-        let (name, value) = text.split_at(name_bytes);
+    /// Decodes a field with a literal value. The index of its name has so many bits.
+    fn literal(&mut self, block: &mut &[u8], index_bits: u32) -> Option<Field> {
+        let (name, is_name_valid) = match integer(block, index_bits)? {
+            0 => self
+                .string(block)
+                .map(|name| (name, is_name(name.of(&self.buffer))))?,
+            index => self
+                .get(index)
+                .map(|known| (known.name, known.is_name_valid))?,
+        };
+        let value = self.string(block)?;
         Some(Field {
             name,
             value,
-            is_valid: is_name(name) && is_value(value),
+            is_name_valid,
+            is_value_valid: is_value(value.of(&self.buffer)),
         })
     }
 
-    fn insert(&mut self, field: Field<'_>) {
-        let entry = Entry {
-            text: [field.name, field.value].concat().into(),
-            name_bytes: field.name.len(),
-            is_valid: field.is_valid,
-        };
-        self.table_bytes += entry.table_bytes();
-        self.table.push_front(entry);
+    /// Takes a string and appends it to the buffer (section 5.2).
+    fn string(&mut self, block: &mut &[u8]) -> Option<Text> {
+        let is_coded = *block.first()? >= 0x80;
+        let len = integer(block, 7)?;
+        let (bytes, start) = (block.split_off(..len)?, self.buffer.len() as u32);
+        match is_coded {
+            true => huffman::decode(bytes, &mut self.buffer)?,
+            false => self.buffer.extend_from_slice(bytes),
+        }
+        Some(Text::Buffered(start, self.buffer.len() as u32))
+    }
+
+    fn insert(&mut self, field: Field) {
+        self.table_bytes += field.size_bytes();
+        self.table.push_front(field);
+        self.table_end = self.buffer.len();
         // A field that is larger than the table leaves it empty.
         self.evict();
     }
@@ -139,7 +198,7 @@ impl Decoder {
         while self.table_bytes > self.table_bytes_max
             && let Some(oldest) = self.table.pop_back()
         {
-            self.table_bytes -= oldest.table_bytes();
+            self.table_bytes -= oldest.size_bytes();
         }
     }
 }
@@ -161,18 +220,6 @@ fn integer(block: &mut &[u8], bits: u32) -> Option<usize> {
         }
     }
     None
-}
-
-/// Takes a string and appends it (section 5.2).
-fn string(block: &mut &[u8], out: &mut Vec<u8>) -> Option<()> {
-    let is_coded = *block.first()? >= 0x80;
-    let len = integer(block, 7)?;
-    let bytes = block.split_off(..len)?;
-    if is_coded {
-        return huffman::decode(bytes, out);
-    }
-    out.extend_from_slice(bytes);
-    Some(())
 }
 
 /// Whether a name is a token in lower case, which may follow a colon.
@@ -197,11 +244,18 @@ mod tests {
 
     fn lines(decoder: &mut Decoder, block: &[u8]) -> Option<Vec<String>> {
         let mut lines = Vec::new();
-        decoder.decode(block, |field| {
-            let (name, value) = (field.name.escape_ascii(), field.value.escape_ascii());
-            let mark = if field.is_valid { "" } else { "invalid " };
-            lines.push(format!("{mark}{name}: {value}"));
-        })?;
+        let mut fields = Vec::new();
+        decoder.decode(block, |field, _| fields.push(*field))?;
+        for field in fields {
+            let [name, value] = [field.name, field.value].map(|text| text.of(decoder.buffer()));
+            let mark = if field.is_valid() { "" } else { "invalid " };
+            lines.push(format!(
+                "{mark}{}: {}",
+                name.escape_ascii(),
+                value.escape_ascii()
+            ));
+        }
+        decoder.end_block();
         Some(lines)
     }
 
@@ -233,6 +287,24 @@ mod tests {
         assert_eq!(lines(&mut decoder, b"\xbf"), None);
         lines(&mut decoder, b"\x7e\x08too long").unwrap();
         assert_eq!(lines(&mut decoder, b"\xbe"), None);
+    }
+
+    /// Go clients add a new timeout with each call.
+    #[test]
+    fn the_buffer_stays_small_while_the_table_changes() {
+        let mut decoder = Decoder::new();
+        lines(&mut decoder, b"\x40\x01t\x040000").unwrap();
+        for number in 1..10_000 {
+            let block = [
+                b"\x7e\x04",
+                format!("{number:04}").as_bytes(),
+                b"\xbf\x01\x01x",
+            ]
+            .concat();
+            let timeouts = [number, number - 1].map(|number| format!("t: {number:04}"));
+            assert_eq!(lines(&mut decoder, &block).unwrap()[..2], timeouts);
+            assert!(decoder.buffer.len() <= TABLE_BYTES_DEFAULT + SLACK_BYTES);
+        }
     }
 
     #[test]

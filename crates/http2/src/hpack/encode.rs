@@ -99,7 +99,7 @@ impl Encoder {
     #[cold]
     fn add(&mut self, field: &'static (&'static str, &'static str), out: &mut Vec<u8>) {
         let (name, value) = (field.0, field.1.as_bytes());
-        let table_bytes = self.table_bytes + field_bytes(name.as_bytes(), value);
+        let table_bytes = self.table_bytes + field_bytes(name.len(), value.len());
         if table_bytes > self.table_bytes_max {
             return literal(NOT_INDEXED, name, value, out);
         }
@@ -166,8 +166,8 @@ mod tests {
                 let (value, mut block) = ("v".repeat(len), Vec::new());
                 encoder.encode(&Fields::from(COMMON[common]).with("own", &value), &mut block);
                 let mut found = Vec::new();
-                let decoded = decoder.decode(&block, |field| {
-                    found.push([field.name, field.value].join(&b'='));
+                let decoded = decoder.decode(&block, |field, buffer| {
+                    found.push([field.name.of(buffer), field.value.of(buffer)].join(&b'='));
                 });
                 let own = [("own", &value[..])];
                 let sent = COMMON[common].iter().chain(&own);

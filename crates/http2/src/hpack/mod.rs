@@ -5,7 +5,7 @@ mod encode;
 mod huffman;
 mod table;
 
-pub(crate) use decode::{Decoder, Field};
+pub(crate) use decode::{Decoder, Field, Text};
 pub(crate) use encode::Encoder;
 pub use encode::{CommonFields, Fields};
 
@@ -13,6 +13,6 @@ pub use encode::{CommonFields, Fields};
 const TABLE_BYTES_DEFAULT: usize = 4096;
 
 /// The size of a field in a dynamic table, and in a list of fields.
-pub(crate) fn field_bytes(name: &[u8], value: &[u8]) -> usize {
-    name.len() + value.len() + 32
+pub(crate) fn field_bytes(name_bytes: usize, value_bytes: usize) -> usize {
+    name_bytes + value_bytes + 32
 }

@@ -84,6 +84,7 @@ impl Streams {
 
     /// Closes all streams, because the connection ends.
     pub(crate) fn abort_all(&mut self) {
+        self.schedule = Schedule::new();
         for (_, mut stream) in self.open.drain() {
             stream.request.wake();
             stream.response.wake();

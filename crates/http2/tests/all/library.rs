@@ -16,7 +16,7 @@ static OK: CommonFields = &[(":status", "200"), ("server", "echo")];
 
 /// Responds with the fields and the body of each request.
 async fn serve(socket: DuplexStream) {
-    let copy = |head: &RequestHead| {
+    let copy = |head: RequestHead<'_>| {
         head.fields().fold(Fields::from(OK), |all, (name, value)| {
             all.with(str::from_utf8(name).unwrap(), value)
         })

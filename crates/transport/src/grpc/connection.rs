@@ -166,7 +166,7 @@ enum Request {
 }
 
 impl<B> Link<B> {
-    fn read(&self, head: &RequestHead) -> Request {
+    fn read(&self, head: RequestHead<'_>) -> Request {
         if self.web.is_some() && !web::is_grpc(head) {
             return Request::Web(WebHead::read(head, &self.partial).map(Box::new));
         }

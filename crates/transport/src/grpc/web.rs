@@ -28,7 +28,7 @@ pub(super) struct WebHead {
 
 impl WebHead {
     /// Copies the header fields. Fails with the reason for which the stream is reset.
-    pub(super) fn read(head: &RequestHead, budget: &Arc<Budget>) -> Result<WebHead, Reason> {
+    pub(super) fn read(head: RequestHead<'_>, budget: &Arc<Budget>) -> Result<WebHead, Reason> {
         let mut charge = budget.charge();
         if !charge.add(head.list_bytes()) {
             return Err(Reason::RefusedStream);
@@ -40,7 +40,7 @@ impl WebHead {
     }
 }
 
-fn request(head: &RequestHead) -> Option<Request<()>> {
+fn request(head: RequestHead<'_>) -> Option<Request<()>> {
     let mut uri = Uri::builder().path_and_query(head.path());
     if !head.authority().is_empty() {
         uri = uri.scheme("https").authority(head.authority());
@@ -57,7 +57,7 @@ fn request(head: &RequestHead) -> Option<Request<()>> {
 }
 
 /// Whether a request is gRPC, by the rule of etcd.
-pub(super) fn is_grpc(head: &RequestHead) -> bool {
+pub(super) fn is_grpc(head: RequestHead<'_>) -> bool {
     const GRPC: &[u8] = b"application/grpc";
     let content_type = head.fields().find(|(name, _)| *name == b"content-type");
     content_type.is_some_and(|(_, value)| value.windows(GRPC.len()).any(|part| part == GRPC))
