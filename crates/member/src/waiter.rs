@@ -5,11 +5,10 @@
 
 use crate::progress::Permit;
 use bytes::Bytes;
-use std::sync::Arc;
 use tenet_base::{Index, MemberId};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, Member};
-use tenet_state::{Export, HashJob, Response, StateView};
+use tenet_state::{Export, HashJob, Response};
 
 /// The result of a request to an actor.
 #[derive(Debug)]
@@ -52,15 +51,14 @@ pub trait Waiter: Send + Sized {
 }
 
 /// What is left to do for applied entries once they are published: to complete their waiters, and to
-/// free what they have used. That is a third of their cost, and none of it needs the applier.
+/// free their requests. None of it needs the applier. The replaced nodes of the index are not among it:
+/// freeing them costs another thread more, and the applier as much when it reuses their memory.
 #[derive(Debug)]
 pub struct Completions<W> {
     pub(crate) results: Vec<(W, Result<Outcome, ApiError>, Option<Permit>)>,
     /// The requests that other threads have decoded.
     #[expect(clippy::vec_box, reason = "the boxes are what is to be freed")]
     pub(crate) requests: Vec<Box<InternalRaftRequest>>,
-    /// The view before the publication. The index nodes that the entries have replaced go with it.
-    pub(crate) replaced: Option<Arc<StateView>>,
     pub(crate) entries: usize,
 }
 
@@ -69,7 +67,6 @@ impl<W> Default for Completions<W> {
         Completions {
             results: Vec::new(),
             requests: Vec::new(),
-            replaced: None,
             entries: 0,
         }
     }

@@ -522,7 +522,6 @@ impl<W: Waiter> Applier<W> {
     /// Publishes the state, then completes the waiters. This order makes acknowledged writes
     /// visible.
     fn publish(&mut self, out: &mut ApplyOutputs<W>) {
-        self.completions.replaced = Some(Arc::clone(&self.state.views().load()));
         self.state.publish();
         // Watches come before the waiters: a client may ask for the progress of its watches right
         // after a write. And before maintenance, which drops revisions that a compaction has

@@ -6,7 +6,7 @@
 //! history of a key holds the whole key and a revision. Versions of a node share their separators
 //! until a child is added or removed.
 
-use super::prefetch::{lines, load_counts};
+use super::prefetch::lines;
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use std::sync::Arc;
 use tenet_store::Rev;
@@ -167,17 +167,10 @@ pub(super) struct Inner {
 
 impl Clone for Inner {
     fn clone(&self) -> Self {
-        load_counts(&self.children);
         Inner {
             seps: Arc::clone(&self.seps),
             children: self.children.clone(),
         }
-    }
-}
-
-impl Drop for Inner {
-    fn drop(&mut self) {
-        load_counts(&self.children);
     }
 }
 

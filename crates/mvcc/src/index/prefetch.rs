@@ -12,15 +12,15 @@ use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
-/// A smaller index stays in the cache anyway.
-const ENTRIES_MIN: u64 = if cfg!(test) { 1 } else { 10_000 };
+/// With fewer live keys their paths stay in the cache anyway.
+const KEYS_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
 const CACHE_LINE_BYTES: usize = 64;
 
 impl Tree {
     /// Prefetches the paths to the heads of keys, the first [`PREFETCH_KEYS_MAX`] of them.
     pub(crate) fn prefetch(&self, keys: &[&[u8]]) {
         let keys = &keys[..keys.len().min(PREFETCH_KEYS_MAX)];
-        if keys.len() < 2 || self.entries() < ENTRIES_MIN {
+        if keys.len() < 2 || self.live() < KEYS_MIN {
             return;
         }
         let nodes = &mut [&*self.root.node; PREFETCH_KEYS_MAX][..keys.len()];
@@ -72,12 +72,4 @@ fn load(nodes: &[&Node]) {
 #[inline]
 pub(super) fn lines<T>(elements: &[T]) -> impl Iterator<Item = &T> {
     elements.iter().step_by(CACHE_LINE_BYTES / size_of::<T>())
-}
-
-/// Loads the reference counts of children before they are changed. Atomic changes would wait for one
-/// miss after the other.
-#[inline]
-pub(super) fn load_counts(children: &[Child]) {
-    let counts = children.iter().map(|child| Arc::strong_count(&child.node));
-    black_box(counts.sum::<usize>());
 }

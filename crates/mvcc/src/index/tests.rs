@@ -39,6 +39,7 @@ impl Twin {
     }
 
     fn write(&mut self, key: &[u8], rev: Rev, delete: bool) {
+        self.tree.prefetch(&[b"", key, b"\xff"]);
         let head = self
             .find(key, i64::MAX)
             .copied()
