@@ -132,7 +132,7 @@ pub const LEASE_TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// collectors take 4 MiB.
 pub const SPANS_WAITING_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Bytes of spans that are sent without waiting for more.
-pub const SPANS_SENT_BYTES: usize = 128 * 1024;
+pub const SPANS_SENT_BYTES: usize = 512 * 1024;
 /// Bytes of a key that a span shows.
 pub const TRACED_KEY_BYTES_MAX: usize = 1_024;
 
