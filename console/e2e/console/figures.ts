@@ -6,10 +6,12 @@ import { existsSync, readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, expect, inject, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, inject, onTestFinished, test } from "vitest";
 import { count } from "../../src/console/ui/format.ts";
 import { launch } from "../browser.ts";
+import { Api } from "./api.ts";
 import { BULK_KEYS } from "./data.ts";
+import { logIn } from "./harness.ts";
 import { startProxy } from "./proxy.ts";
 
 const FIRST_SCREEN_MS_MAX = 200;
@@ -19,6 +21,7 @@ const MEMORY_MB_MAX = 200;
 
 const TREE = "#/keys";
 const FLAT = "#/keys?prefix=/bulk/&flat=1";
+const VIEWS = Object.entries({ tree: TREE, "flat list": FLAT });
 const VISITS = 5;
 const JUMPS = 50;
 const SCROLL_S = 5;
@@ -68,16 +71,15 @@ test("first screen of a text file, for comparison", async () => {
   lines.push(`a text file: ${spread(times)}`);
 });
 
-test.each(Object.entries({ tree: TREE, "flat list": FLAT }))("first screen of the %s", async (name, hash) => {
+test.each(VIEWS)("first screen of the %s", async (name, hash) => {
   const [cold, warm]: [Opening[], Opening[]] = [[], []];
   for (let visit = 0; visit < VISITS; visit++) {
     const page = await newPage();
     await page.addInitScript(timeOpening);
     for (const visits of [cold, warm]) {
-      // The page reports by itself, since a question would run Playwright's scripts in it while it loads.
-      const report = page.waitForEvent("console", (message) => message.type() === "info");
+      const report = opening(page);
       await open(page, hash);
-      visits.push(JSON.parse((await report).text()));
+      visits.push(await report);
       await page.goto("about:blank");
     }
     await page.close();
@@ -85,8 +87,29 @@ test.each(Object.entries({ tree: TREE, "flat list": FLAT }))("first screen of th
   for (const [cache, visits] of Object.entries({ "empty cache": cold, "next visit": warm })) {
     const [keys, whole] = [visits.map(({ keys }) => keys), visits.map(({ whole }) => whole)];
     lines.push(`${name}, ${cache}: first screen ${spread(keys)}; whole page ${spread(whole)}`);
+    expect.soft(median(keys), cache).toBeLessThan(FIRST_SCREEN_MS_MAX);
   }
-  expect(median(cold.map(({ keys }) => keys))).toBeLessThan(FIRST_SCREEN_MS_MAX);
+});
+
+test.each(VIEWS)("first screen of the %s after a log-in", async (name, hash) => {
+  const api = new Api(inject("url"));
+  await api.call("auth/enable");
+  await api.logIn("root");
+  onTestFinished(async () => void (await api.call("auth/disable")));
+  const times = [];
+  for (let visit = 0; visit < VISITS; visit++) {
+    const page = await newPage();
+    await page.addInitScript(timeOpening);
+    await open(page, hash);
+    await page.getByRole("dialog").waitFor();
+    await idle();
+    const report = opening(page);
+    await logIn(page, "root");
+    times.push((await report).whole);
+    await page.close();
+  }
+  lines.push(`${name}, after a log-in: whole page ${spread(times)}`);
+  expect(median(times)).toBeLessThan(FIRST_SCREEN_MS_MAX);
 });
 
 test("scrolling and memory", async () => {
@@ -143,12 +166,18 @@ async function idle(timeoutMs = 2000) {
   warnings.add("the machine was not idle before each measurement");
 }
 
-/** The times from the start of the navigation until something is on screen. */
+/** The times from the start of the navigation, or of a log-in, until something is on screen. */
 interface Opening {
   /** The first keys, in the sketch or else in the tree. */
   keys: number;
   /** The tree of the application, which takes input. */
   whole: number;
+}
+
+/** The page reports by itself, since a question would run Playwright's scripts in it while it loads. */
+async function opening(page: Page): Promise<Opening> {
+  const report = await page.waitForEvent("console", (message) => message.type() === "info");
+  return JSON.parse(report.text());
 }
 
 /** Runs in the page, and logs its `Opening` as Element Timing has it. */
@@ -159,12 +188,14 @@ function timeOpening() {
     name?.setAttribute("elementtiming", "tree");
     if (name) observer.disconnect();
   }).observe(document, { childList: true, subtree: true });
+  let began = 0;
+  addEventListener("click", (event) => (began = event.timeStamp), true);
   let keys: number;
   new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) {
-      keys ??= entry.startTime;
+      keys ??= entry.startTime - began;
       if ("identifier" in entry && entry.identifier === "tree")
-        console.info(JSON.stringify({ keys, whole: entry.startTime }));
+        console.info(JSON.stringify({ keys, whole: entry.startTime - began }));
     }
   }).observe({ type: "element" });
 }

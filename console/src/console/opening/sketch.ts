@@ -7,7 +7,6 @@ import { bytesOf, indentOf, nameOf, separatorOf } from "../keys/row.ts";
 import { under } from "../keys/span.ts";
 import { parseHash } from "../shell/address.ts";
 import { plural } from "../ui/format.ts";
-import { painted } from "../ui/painted.ts";
 import styles from "./sketch.css?inline";
 
 /** The height of a row in normal print. */
@@ -35,13 +34,25 @@ export class Sketch {
     const rows = (await reading).flatMap(rowsOf);
     if (!rows.length) return;
     this.#root.append(element("bar"), element("side"), element("rows", ...rows), element("details"));
-    await painted();
+    await onScreen();
   }
 
   erase() {
     this.#root.remove();
     document.adoptedStyleSheets = [];
   }
+}
+
+/**
+ * Resolves once the first content of the page is on screen. Two frames are not enough: an application
+ * from the cache would take the processor before the sketch is rasterized. A hidden tab never paints.
+ */
+function onScreen() {
+  return new Promise<void>((done) => {
+    new PerformanceObserver((entries) => {
+      if (entries.getEntriesByName("first-contentful-paint").length) done();
+    }).observe({ type: "paint", buffered: true });
+  });
 }
 
 /** Makes the calls with which `Tree` begins. */
