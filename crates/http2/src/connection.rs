@@ -3,7 +3,7 @@
 //! Its owner works in rounds: read, accept and serve requests, write. All responses of a round leave
 //! in one write.
 
-use crate::frame::{StreamId, Violation, setting};
+use crate::frame::{HEADER_BYTES, StreamId, Violation, setting};
 use crate::head::RequestHead;
 use crate::output::Output;
 use crate::receive::Receiver;
@@ -23,6 +23,8 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 
 /// Writes in one round, so that a fast client with long responses does not keep the thread.
 const ROUND_WRITES_MAX: usize = 4;
+/// More requests than one round can read.
+const TURN_REQUESTS_MAX: usize = limits::CONNECTION_TURN_BYTES / HEADER_BYTES;
 /// An empty queue with room for more requests than this is freed.
 const KEPT_REQUESTS_MAX: usize = 256;
 
@@ -166,7 +168,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H> Connection<S, H> {
         // Streams that have waited for a window come before new responses.
         streams.frame_queued();
         // A client can open and reset any number of streams while none is accepted.
-        if self.waiting.len() > 2 * streams.count() + KEPT_REQUESTS_MAX {
+        if self.waiting.len() > 2 * streams.count() + TURN_REQUESTS_MAX {
             self.waiting.retain(|(id, _)| streams.is_open(*id));
         }
         Ok(())

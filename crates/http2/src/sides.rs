@@ -128,6 +128,14 @@ impl Responder {
         self.has_ended = true;
     }
 
+    /// Like [`Responder::end_with`], but drops the data that still waits for the client.
+    pub fn break_off_with(&mut self, fields: Fields) {
+        if !self.has_ended {
+            self.stream.with(Streams::drop_queued_data);
+            self.end_with(fields);
+        }
+    }
+
     /// Ends the body. Does nothing if the stream has closed.
     pub fn end(&mut self) {
         let _ = self.send(Part::End);

@@ -3,7 +3,7 @@
 //! A part is framed at once if the windows and the output have room, which is the usual case.
 //! Otherwise it is queued, and streams with queues take turns, a piece at a time.
 //!
-//! Invariants: the parts of a stream are framed in order; a stream with a queue is in one line of
+//! Invariants: the parts of a stream are framed in order; a stream with a queue is in a line of
 //! the [`Schedule`], unless it waits for its own window; headers and trailers wait for no window.
 
 use super::{Stream, Streams, register, wake};
@@ -189,6 +189,19 @@ impl Streams {
         response.queue.push_back(part);
         schedule.resume(id, response);
         Ok(response.queued_bytes)
+    }
+
+    /// Drops the data that a stream has queued.
+    pub(crate) fn drop_queued_data(&mut self, id: StreamId) {
+        let Some(Stream { response, .. }) = self.open.get_mut(&id) else {
+            return;
+        };
+        response.queue.retain(|part| !matches!(part, Part::Data(_)));
+        let left = response.queue.iter().map(Part::len_bytes).sum();
+        self.schedule.queued_bytes -= std::mem::replace(&mut response.queued_bytes, left) - left;
+        // Its turn in the line for the window may never come.
+        response.is_in_line = false;
+        self.schedule.resume(id, response);
     }
 
     /// Whether [`Streams::frame_queued`] has something to do.

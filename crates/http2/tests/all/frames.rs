@@ -3,7 +3,9 @@
 use crate::wire::*;
 use bytes::Bytes;
 use proptest::prelude::*;
-use std::task::Poll;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 use tenet_base::limits;
 use tenet_http2::{Ended, Fields, Gone, RequestBody};
 
@@ -141,7 +143,7 @@ fn streams_above_the_limit_are_refused_and_reset_ones_do_not_pile_up() {
     let mut wire = Wire::new();
     let churn = (0..50_000).flat_map(|n| [open(2 * n + 1), number(RST_STREAM, 2 * n + 1, 8)]);
     assert_eq!(wire.send(&churn.flatten().collect::<Vec<_>>()), []);
-    assert!(std::iter::from_fn(|| wire.connection.accept()).count() < 1_000);
+    assert!(std::iter::from_fn(|| wire.connection.accept()).count() < 8_000);
     let ids = (50_000..=50_000 + OPTIONS.streams_max).map(|n| 2 * n + 1);
     let frames = wire.send(&ids.clone().flat_map(open).collect::<Vec<_>>());
     assert_eq!(resets(&frames), [(ids.max().unwrap(), 7)]);
@@ -198,6 +200,44 @@ fn a_response_follows_both_windows_and_a_new_setting() {
     assert_eq!(data(&last), [(1, 70_000 - 65_535)]);
     assert_eq!((last[1].kind, last[1].flags & END_STREAM), (HEADERS, 1));
     assert_eq!(wire.connection.unsent_bytes(), 0);
+}
+
+#[test]
+fn a_response_that_is_broken_off_ends_without_a_window() {
+    let mut wire = Wire::new();
+    wire.send(&setting(4, 1 << 20));
+    let (_, mut responder) = wire.call(1);
+    responder.data(vec![7; 100_000].into()).unwrap();
+    wire.send(&[]);
+    responder.break_off_with(Fields::default());
+    let frames = wire.send(&[]);
+    assert_eq!((frames[0].kind, frames[0].flags & END_STREAM), (HEADERS, 1));
+    assert_eq!(wire.connection.unsent_bytes(), 0);
+}
+
+#[test]
+fn streams_wait_while_much_is_queued_and_are_woken_when_it_has_left() {
+    let mut wire = Wire::new();
+    wire.send(&setting(4, 1 << 30));
+    let [mut first, mut second] = [1, 3].map(|stream| wire.call(stream).1);
+    let much = limits::CONNECTION_UNSENT_BYTES_MAX * 3 / 4;
+    first.data(vec![7; much].into()).unwrap();
+    let woken = Arc::new(Woken::default());
+    let waker = Waker::from(woken.clone());
+    assert!(second.poll_room(&Context::from_waker(&waker)).is_pending());
+    wire.send(&number(WINDOW_UPDATE, 0, 1 << 20));
+    assert!(!woken.0.load(Ordering::SeqCst));
+    wire.send(&number(WINDOW_UPDATE, 0, 1 << 30));
+    assert!(woken.0.load(Ordering::SeqCst) && second.poll_room(&cx()).is_ready());
+}
+
+#[derive(Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::SeqCst);
+    }
 }
 
 #[test]
@@ -281,6 +321,7 @@ proptest! {
             match len % 8 {
                 0 => responder.end(),
                 1 => drop(read_all(body)),
+                3 if len % 3 == 0 => responder.break_off_with(ok()),
                 2 => drop(responder.poll_data(&cx(), &mut vec![7; len].into())),
                 _ => drop(responder.data(vec![7; len].into())),
             }

@@ -337,12 +337,9 @@ async fn bytes_that_wait_for_the_socket_are_bounded_over_all_streams() {
     source.publish(20);
     settle().await;
     let held = source.given.load(Ordering::SeqCst) as usize * BODY_BYTES;
-    // Each stream may exceed the limit by one message.
-    let allowed = limits::CONNECTION_UNSENT_BYTES_MAX / 2 + 101 * BODY_BYTES;
-    assert!(
-        held >= limits::CONNECTION_UNSENT_BYTES_MAX / 2,
-        "{held} bytes"
-    );
+    // Each stream has one message that waits, beside what is framed.
+    let allowed = 2 * limits::CONNECTION_FRAMED_BYTES + 100 * BODY_BYTES;
+    assert!(held >= 100 * BODY_BYTES, "{held} bytes");
     assert!(held <= allowed, "{held} bytes are held for one client");
     client.reads.send_replace(true);
     for stream in &mut streams {

@@ -84,7 +84,11 @@ impl Outgoing for Outbound {
             Some(content_type) => trailers::after(headers(StatusCode::OK, &content_type), status),
             None => trailers::alone(status),
         };
-        self.responder.end_with(fields);
+        // After its deadline a client need not read on to get the status.
+        match *status == Status::DEADLINE {
+            true => self.responder.break_off_with(fields),
+            false => self.responder.end_with(fields),
+        }
     }
 }
 
