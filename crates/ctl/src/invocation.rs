@@ -16,6 +16,7 @@ use tenet_client::proto::{Member, MemberListRequest};
 use tenet_client::{Client, Config, ConfigError, Credentials, FailedAttempt, KeepAlive, Observer};
 use tenet_tls::{ClientFlags, ClientTls};
 use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
 
 use crate::display::{Answer, Display, Format};
 use crate::failure::{Exit, Failure};
@@ -292,6 +293,7 @@ impl Session {
     }
 
     /// The members as a leader knows them, each with a client of its own if it has an address.
+    /// Where a log-in fails, the calls of that client say why, and the others still work.
     pub(crate) fn members(
         &self,
         client: &Client,
@@ -300,23 +302,32 @@ impl Session {
         let mut members = Vec::new();
         for member in list.members {
             let endpoint = member.client_urls.first().cloned();
-            let client = endpoint.map(|endpoint| self.client_at(&endpoint));
+            let client = endpoint.map(|endpoint| self.new_client(self.config_at(&endpoint)));
             members.push((member, client.transpose()?));
         }
+        self.wait(async {
+            let clients = members.iter().filter_map(|(_, client)| client.as_ref());
+            let clients = clients.map(|client| client.with_timeout(self.dial_timeout));
+            let log_in = |client: Client| async move { client.authenticate().await };
+            clients.map(log_in).collect::<JoinSet<_>>().join_all().await;
+        });
         Ok(members)
     }
 
     /// A client for one endpoint.
     pub(crate) fn client_at(&self, endpoint: &str) -> Result<Client, Failure> {
-        let endpoints = vec![endpoint.to_owned()];
-        self.client_of(Config {
-            endpoints,
-            ..self.config.clone()
-        })
+        self.client_of(self.config_at(endpoint))
     }
 
-    /// A client with its own configuration.
-    pub(crate) fn client_of(&self, config: Config) -> Result<Client, Failure> {
+    fn config_at(&self, endpoint: &str) -> Config {
+        Config {
+            endpoints: vec![endpoint.to_owned()],
+            ..self.config.clone()
+        }
+    }
+
+    /// A client that has not logged in yet.
+    fn new_client(&self, config: Config) -> Result<Client, Failure> {
         // The gRPC layer of etcd's client compares the limits only if both are given.
         let defaults = Config::new(self.config.endpoints.clone());
         let receive_is_given = config.receive_bytes_max != defaults.receive_bytes_max;
@@ -326,8 +337,12 @@ impl Session {
             let text = ConfigError::Limits { receive, send }.to_string();
             return Err(Failure::new(Exit::BadConnection, text));
         }
-        let client = Client::new(config)
-            .map_err(|error| Failure::new(Exit::BadConnection, error.to_string()))?;
+        Client::new(config).map_err(|error| Failure::new(Exit::BadConnection, error.to_string()))
+    }
+
+    /// A client with its own configuration.
+    pub(crate) fn client_of(&self, config: Config) -> Result<Client, Failure> {
+        let client = self.new_client(config)?;
         let proven = self
             .runtime
             .block_on(async { client.with_timeout(self.dial_timeout).authenticate().await });

@@ -126,6 +126,8 @@ fn look(
     });
     seen.sort_by_key(Seen::name);
     let leads = |seen: &Seen| seen.status.as_ref().is_ok_and(|status| status.leader != 0);
+    // A member that is down may have used up the time.
+    let client = client.with_deadline(invocation.deadline());
     // Alarms are in the log, so only a leader can confirm them.
     let alarms = match seen.iter().any(leads) {
         true => session.wait(client.alarms())?.alarms,
