@@ -362,8 +362,7 @@ func slowDisk(t *testing.T, s *server.Server, delay time.Duration) (release func
 }
 
 // TestTheAlertsOfEtcdFireForTheirFaults makes the fault of each alert in etcd's mixin, and lets
-// Prometheus see the metrics as if it lasted. Tenet has no alert for fragmentation to fire: it gives
-// space back by itself.
+// Prometheus see the metrics as if it lasted.
 func TestTheAlertsOfEtcdFireForTheirFaults(t *testing.T) {
 	rules, names := rules(t)
 	pause := func() { time.Sleep(measured) }
@@ -473,4 +472,43 @@ func TestTheAlertsAboutSpaceAndNetworkFire(t *testing.T) {
 	time.Sleep(time.Until(begin.Add(10 * time.Second)))
 	distant := w.since(begin, nil, nil)
 	expect(t, rules, false, []string{"etcdMemberCommunicationSlow"}, lasting(distant, 20*time.Minute))
+}
+
+// Tenet frees the space of compacted revisions by itself, so the alert needs a disk that hangs.
+func TestTheAlertAboutFragmentationFiresWhileSpaceCannotBeFreed(t *testing.T) {
+	rules, names := rules(t)
+	c := server.ClusterFor(t, 1)
+	w, client := watched{t, c.Members, names}, c.ClientFor(t)
+	// The alert ignores stores below 100 MiB.
+	const keys, versions = 110, 3
+	value, revision := strings.Repeat("x", 1<<20), int64(0)
+	for number := range keys * versions {
+		answer, err := client.Put(t.Context(), fmt.Sprint(number%keys), value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		revision = answer.Header.Revision
+	}
+	await := func(fragmented bool) stretch {
+		t.Helper()
+		for end := time.Now().Add(commitLimit); time.Now().Before(end); time.Sleep(callPause) {
+			_, gauges := w.scrape()
+			size := func(name string) float64 { return gauges[notation(name, "m0:2379", nil)] }
+			inUse, total := size("etcd_mvcc_db_total_size_in_use_in_bytes"), size("etcd_mvcc_db_total_size_in_bytes")
+			if (inUse < total/2) == fragmented {
+				return lasting(phase{gauges: gauges}, 15*time.Minute)
+			}
+		}
+		t.Fatalf("the store did not get to fragmented = %v", fragmented)
+		return stretch{}
+	}
+
+	release := slowDisk(t, c.Members[0], 2*time.Second)
+	if _, err := client.Compact(t.Context(), revision); err != nil {
+		t.Error(err)
+	}
+	stuck := await(true)
+	release()
+	expect(t, rules, true, []string{"etcdDatabaseHighFragmentationRatio"}, stuck)
+	expect(t, rules, true, nil, stuck, await(false))
 }
