@@ -99,6 +99,8 @@ proptest! {
             tokio::spawn(serve(theirs));
             let mut builder = h2::client::Builder::new();
             builder.initial_window_size(window).header_table_size(table);
+            // Small windows make small frames, of which the library allows few by default.
+            builder.data_frame_budget(16 << 20);
             let (client, connection) = builder.handshake(ours).await.unwrap();
             tokio::spawn(connection);
             let calls = calls.into_iter().map(|(values, len)| call(client.clone(), values, len));

@@ -88,6 +88,9 @@ impl Client {
     pub(crate) async fn connect_with(address: &str, builder: &h2::client::Builder) -> Client {
         let socket = TcpStream::connect(address).await.expect("a server");
         socket.set_nodelay(true).expect("a TCP socket");
+        // With its default window, the library takes 130 short responses in one read for an attack.
+        let mut builder = builder.clone();
+        builder.data_frame_budget(16 << 20);
         let (send, mut connection) = builder.handshake(socket).await.expect("HTTP/2");
         let pings = connection.ping_pong().expect("not taken yet");
         Client {
