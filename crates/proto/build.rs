@@ -65,6 +65,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for field in BOXED_OPERATIONS {
         config.boxed(format!(".etcdserverpb.InternalRaftRequest.{field}"));
     }
+    let header = "crate::request_header::RequestHeader";
+    config.extern_path(".etcdserverpb.RequestHeader", header);
     config.skip_debug(SECRET_MESSAGES);
     config.compile_fds(descriptors)?;
     Ok(())

@@ -310,7 +310,7 @@ impl Frontend {
         let auth = &view.cluster.auth;
         if auth.is_enabled() {
             let requester = who.requester(auth)?;
-            header.username = requester.user.to_owned();
+            header.username = requester.user.into();
             header.auth_revision = requester.auth_revision;
         }
         request.header = Some(header);

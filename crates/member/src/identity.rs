@@ -53,7 +53,7 @@ impl RequestIds {
     /// Like [`RequestIds::header`], for a request of the member itself, which has all rights.
     pub fn member_header(&self) -> RequestHeader {
         RequestHeader {
-            username: ROOT.to_owned(),
+            username: ROOT.into(),
             ..self.header()
         }
     }

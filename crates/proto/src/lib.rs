@@ -15,6 +15,7 @@ pub mod error;
 pub mod nested;
 pub mod peer;
 pub mod raftpb;
+mod request_header;
 mod secrets;
 mod versions;
 
@@ -40,6 +41,7 @@ pub mod authpb {
 /// Generated: the client API and the payloads of the Raft log.
 #[allow(missing_docs, clippy::all)]
 pub mod etcdserverpb {
+    pub use crate::request_header::RequestHeader;
     include!(concat!(env!("OUT_DIR"), "/etcdserverpb.rs"));
 }
 

@@ -91,7 +91,7 @@ impl World {
         self.index += 1;
         request.header = Some(RequestHeader {
             id: self.index,
-            username: ROOT.to_owned(),
+            username: ROOT.into(),
             auth_revision: self.state.auth().revision(),
         });
         let applied = self.state.apply(Index(self.index), Term(1), &request);

@@ -123,6 +123,7 @@ impl LocalMember {
 
     /// Waits until this member has applied the entry that a token names, or has verified its
     /// signature.
+    #[inline]
     pub(crate) async fn await_token(&self, call: &Call) {
         let Credentials::Token(token) = &call.credentials else {
             return;

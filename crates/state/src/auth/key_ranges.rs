@@ -91,13 +91,13 @@ impl KeyRanges {
     fn cover_key(&self, key: Place) -> bool {
         let mut next = self.get(self.root);
         while let Some(node) = next {
-            if place(&node.begin) <= key && key < place(&node.end) {
+            if !is_before(key, &node.begin) && is_before(key, &node.end) {
                 return true;
             }
             let [left, right] = node.children;
             next = self
                 .get(left)
-                .filter(|left| key < place(&left.end_max))
+                .filter(|left| is_before(key, &left.end_max))
                 .or_else(|| self.get(right));
         }
         false
@@ -247,6 +247,17 @@ impl<'a> Range<'a> {
 
 fn place(key: &[u8]) -> Place<'_> {
     (key.is_empty(), key)
+}
+
+/// `key < place(bound)`. Prefixes are short and mostly differ early, so their first bytes are compared
+/// without a call.
+#[inline]
+fn is_before(key: Place, bound: &[u8]) -> bool {
+    let mut first = key.1.iter().zip(bound).take(8);
+    match first.find(|(own, other)| own != other) {
+        Some((own, other)) => own < other,
+        None => key < place(bound),
+    }
 }
 
 /// Extends what is joined by the next range. Returns false if there is a gap between them.

@@ -47,7 +47,7 @@ impl Cluster {
     ) -> std::result::Result<Applied, Fatal> {
         request.header = Some(pb::RequestHeader {
             id: 1,
-            username: user.to_owned(),
+            username: user.into(),
             auth_revision,
         });
         let index = self.0.applied().0.next();
