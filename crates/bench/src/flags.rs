@@ -72,7 +72,7 @@ pub(crate) static WARM_UP: Flag = Flag::new(
     "warm-up",
     Kind::Duration,
     "1s",
-    "How long to run before the measurement.",
+    "How long to run before the measurement. Connecting counts for up to half of it.",
 );
 pub(crate) static RATE: Flag = Flag::new(
     "rate",

@@ -195,11 +195,14 @@ impl Meter {
 
 /// Runs the load of the options.
 pub(crate) fn run(load: &Load) -> Result<Outcome, BenchError> {
+    let began = Instant::now();
     let workload = load.workload().map_err(BenchError::Options)?;
     let workers = Workers::start(load, &workload)?;
     if !load.warm_up.is_zero() {
         let progress = Progress::start("warm-up", load.common.quiet);
-        workers.phase(load, Extent::Time(load.warm_up), &progress);
+        // So generators that start together measure the same time, also if one of them logs in.
+        let left = load.warm_up - began.elapsed().min(load.warm_up / 2);
+        workers.phase(load, Extent::Time(left), &progress);
     }
     let progress = Progress::start(load.operation(), load.common.quiet);
     let meter = Meter::start(&load.common.server_pids)?;

@@ -22,8 +22,9 @@ enum Feature {
 const PUT: &str = "put --val-size 256";
 const GET: &str = "range";
 
-const SCENARIOS: [(&str, Feature, &str); 6] = [
+const SCENARIOS: [(&str, Feature, &str); 7] = [
     ("cost of nothing, put", Feature::None, PUT),
+    ("cost of nothing, get", Feature::None, GET),
     ("cost of a token, put", Feature::Token, PUT),
     ("cost of a token, get", Feature::Token, GET),
     (
@@ -63,7 +64,7 @@ pub(super) fn costs(
             )?
             .report()?;
         }
-        let words = format!("{call} --duration {time} --warm-up 500ms");
+        let words = format!("{call} --duration {time} --warm-up 800ms");
         let [with, without] = both.map(|one| load(one, &words));
         let (mut report, without) = (with?.report()?, without?.report()?);
         report["findings"]["cpu_added_percent"] =

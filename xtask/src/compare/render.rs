@@ -224,7 +224,7 @@ fn section(raw: &Value) -> String {
 
 const COSTS: &str = "\
 A server with the feature and one without run at the same time on one core, each with 8 connections x 1,000 clients over 10,000 keys, so that both have the same changes in the speed of the machine.
-The first row compares two equal servers.
+The first rows compare two equal servers.
 
 | scenario | more server CPU per operation, %: mean ± standard error | median |
 |---|---|---|
