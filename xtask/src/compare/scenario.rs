@@ -162,6 +162,10 @@ fn steady(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measu
     let time = if bench.quick { "1s" } else { "5s" };
     let mut measured = Vec::new();
     for (scenario, words) in STEADY {
+        // The empty server has no transactions.
+        if contender.kind == Kind::Floor && words.starts_with("txn") {
+            continue;
+        }
         let values = if words.starts_with("put") {
             "--val-size 256"
         } else {
