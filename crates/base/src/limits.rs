@@ -109,6 +109,8 @@ pub const PEER_SNAPSHOT_ANSWER_MS: u64 = 300_000;
 
 /// Size at which a WAL segment is closed and the next one begins.
 pub const WAL_SEGMENT_BYTES: u64 = 64_000_000;
+/// Bytes of one write to the WAL that bypasses the page cache. A larger batch takes several.
+pub const WAL_DIRECT_WRITE_BYTES_MAX: usize = 1024 * 1024;
 /// Largest single WAL record that the reader accepts.
 pub const WAL_RECORD_BYTES_MAX: u64 = 1 << 30;
 /// Largest damaged end of the WAL that is examined; many times the size of a batch.
@@ -133,6 +135,11 @@ pub const LEASE_TTL_SECONDS_MAX: i64 = 9_000_000_000;
 pub const SPANS_WAITING_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Bytes of spans that are sent without waiting for more.
 pub const SPANS_SENT_BYTES: usize = 512 * 1024;
+/// Traced calls that are encoded together. For one call in a hundred the encoder is in no cache, which
+/// makes it several times as slow.
+pub const SPANS_GROUP_CALLS: usize = 32;
+/// A traced call with a longer request does not wait for its group, which would keep it in memory.
+pub const SPANS_GROUPED_REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// Bytes of a key that a span shows.
 pub const TRACED_KEY_BYTES_MAX: usize = 1_024;
 
@@ -241,6 +248,8 @@ pub const JSON_MESSAGE_DEPTH_MAX: usize = 300;
 pub const STREAMS_PER_CONNECTION_MAX: u32 = 100_000;
 /// Bytes of responses that one client connection may leave unread before its next requests wait.
 pub const CONNECTION_UNSENT_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// A stream that has queued more than this waits for its client before it sends another message.
+pub const STREAM_QUEUED_BYTES_MAX: usize = 16 * 1024;
 /// Bytes of incomplete requests on one client connection.
 pub const CONNECTION_PARTIAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Bytes that a client may send on one stream before the server has read them.

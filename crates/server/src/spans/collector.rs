@@ -9,7 +9,9 @@ use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use tenet_api::TracedCall;
-use tenet_base::limits::{SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX};
+use tenet_base::limits::{
+    SPANS_GROUP_CALLS, SPANS_GROUPED_REQUEST_BYTES_MAX, SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX,
+};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tonic::client::Grpc;
@@ -33,13 +35,6 @@ const GATHER: Duration = Duration::from_secs(1);
 const REQUEST: Duration = Duration::from_secs(10);
 /// How long a member that stops waits for the collector.
 const CLOSE: Duration = Duration::from_secs(1);
-/// Bytes that hold the spans of most calls.
-const CALL_BYTES: usize = 1_024;
-/// Calls that are encoded together. For one call in a hundred the encoder is in no cache, which makes
-/// it several times as slow.
-const GROUP_CALLS: usize = 32;
-/// A call with a longer request does not wait for its group, which would keep the request in memory.
-const GROUPED_REQUEST_BYTES_MAX: usize = 16 * 1024;
 
 /// The way to a collector.
 #[derive(Debug)]
@@ -81,11 +76,11 @@ impl Collector {
 
     /// Queues a call.
     pub(super) fn add(&self, call: TracedCall) {
-        let is_long = call.request.len() > GROUPED_REQUEST_BYTES_MAX;
+        let is_long = call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX;
         let mut group = self.group.lock();
         group.push(call);
-        if is_long || group.len() >= GROUP_CALLS {
-            let calls = std::mem::replace(&mut *group, Vec::with_capacity(GROUP_CALLS));
+        if is_long || group.len() >= SPANS_GROUP_CALLS {
+            let calls = std::mem::replace(&mut *group, Vec::with_capacity(SPANS_GROUP_CALLS));
             drop(group);
             self.encode(&calls);
         }
@@ -93,11 +88,11 @@ impl Collector {
 
     /// Queues the spans of calls, unless too many wait.
     fn encode(&self, calls: &[TracedCall]) {
-        let mut spans = Vec::with_capacity(calls.len() * CALL_BYTES);
-        super::encode(calls, &mut spans);
         let mut waiting = self.waiting.lock();
-        if waiting.len() + spans.len() <= SPANS_WAITING_BYTES_MAX {
-            waiting.extend_from_slice(&spans);
+        let before = waiting.len();
+        super::encode(calls, &mut waiting);
+        if waiting.len() > SPANS_WAITING_BYTES_MAX {
+            waiting.truncate(before);
         }
         if waiting.len() >= SPANS_SENT_BYTES {
             self.full.notify_one();
@@ -210,7 +205,7 @@ mod tests {
     #[tokio::test]
     async fn a_short_call_waits_for_its_group_until_the_next_request() {
         let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
-        collector.add(traced(GROUPED_REQUEST_BYTES_MAX));
+        collector.add(traced(SPANS_GROUPED_REQUEST_BYTES_MAX));
         assert!(collector.group.lock().is_empty() && !collector.take().is_empty());
         collector.add(traced(1));
         assert!(collector.waiting.lock().is_empty() && !collector.take().is_empty());
@@ -219,8 +214,11 @@ mod tests {
     #[tokio::test]
     async fn spans_that_are_not_sent_have_a_limit() {
         let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
-        (0..SPANS_WAITING_BYTES_MAX / 512).for_each(|_| collector.add(traced(1_000)));
-        let nearly = SPANS_WAITING_BYTES_MAX - 2 * GROUP_CALLS * CALL_BYTES;
-        assert!((nearly..=SPANS_WAITING_BYTES_MAX).contains(&collector.take().len()));
+        let add_group = || (0..SPANS_GROUP_CALLS).for_each(|_| collector.add(traced(1_000)));
+        add_group();
+        let group_bytes = collector.take().len();
+        let fitting = SPANS_WAITING_BYTES_MAX / group_bytes;
+        (0..fitting + 2).for_each(|_| add_group());
+        assert_eq!(collector.take().len(), fitting * group_bytes);
     }
 }

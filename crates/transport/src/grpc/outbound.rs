@@ -11,10 +11,8 @@ use http::StatusCode;
 use std::future::poll_fn;
 use std::task::{Context, Poll, ready};
 use tenet_api::Status;
+use tenet_base::limits::STREAM_QUEUED_BYTES_MAX;
 use tenet_http2::{CommonFields, Fields, Responder};
-
-/// A stream that has queued more than this waits for its client before it sends another message.
-const QUEUED_BYTES_MAX: usize = 16 * 1024;
 
 /// The headers of nearly all responses.
 static USUAL_HEADERS: CommonFields = &[(":status", "200"), ("content-type", "application/grpc")];
@@ -61,7 +59,7 @@ impl Outgoing for Outbound {
     }
 
     async fn send(&mut self, message: Bytes) -> Result<(), Gone> {
-        if self.begun()?.data(message)? > QUEUED_BYTES_MAX {
+        if self.begun()?.data(message)? > STREAM_QUEUED_BYTES_MAX {
             poll_fn(|cx| self.responder.poll_framed(cx)).await?;
         }
         Ok(())
