@@ -19,7 +19,7 @@
 //! A hash is computed in steps over a fixed state, so nothing waits for it, and from the checksums
 //! of the records, so no value is read.
 
-use crate::index::{Entry, Position, Tree};
+use crate::index::{Entry, Position, SharedTree, Tree};
 use crate::record;
 use crate::request::KvHash;
 use std::ops::ControlFlow;
@@ -157,7 +157,7 @@ pub struct NewestHash {
 impl NewestHash {
     pub(crate) fn of(tree: &Tree, store: &View, revision: i64, compacted: i64) -> Self {
         let hash = |shown| {
-            let mut job = HashJob::new(tree.clone(), store.clone(), shown, revision, compacted);
+            let mut job = HashJob::new(tree.share(), store.clone(), shown, revision, compacted);
             let hash = job.run();
             (hash, job.nothing_shown)
         };
@@ -178,7 +178,7 @@ impl NewestHash {
 #[derive(Debug)]
 pub(crate) struct HashJob {
     /// Emptied once it is examined: holding it costs memory while the writer goes on.
-    tree: Tree,
+    tree: SharedTree,
     store: View,
     compacted: i64,
     at: i64,
@@ -193,11 +193,21 @@ pub(crate) struct HashJob {
 
 impl HashJob {
     /// The hash at revision `at` of a store compacted at `compacted` (-1 if never).
-    pub(crate) fn new(tree: Tree, store: View, shown: Visibility, at: i64, compacted: i64) -> Self {
+    pub(crate) fn new(
+        tree: SharedTree,
+        store: View,
+        shown: Visibility,
+        at: i64,
+        compacted: i64,
+    ) -> Self {
         // Without a compaction every entry is included.
         let visible_done = compacted < 0;
         HashJob {
-            tree: if visible_done { Tree::default() } else { tree },
+            tree: if visible_done {
+                SharedTree::default()
+            } else {
+                tree
+            },
             store,
             compacted,
             at,
@@ -223,7 +233,7 @@ impl HashJob {
                     VisibleRecords::new(Visibility::Kept, self.compacted, self.compacted);
             } else {
                 self.visible_done = true;
-                self.tree = Tree::default();
+                self.tree = SharedTree::default();
             }
         }
         for record in self.store.scan_infos(self.next) {

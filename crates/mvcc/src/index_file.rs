@@ -75,7 +75,7 @@ impl IndexWriter {
                 applied: view.applied,
                 term: view.term,
             },
-            leaves: Leaves::new(view.tree.clone()),
+            leaves: Leaves::new(&view.tree),
             frames: ChunkWriter::new(MAGIC),
             stage: Stage::Head,
             found: false,

@@ -81,7 +81,7 @@ impl Mvcc {
                             changed,
                         };
                     };
-                    let (tree, store) = (self.tree.clone(), self.store.view());
+                    let (tree, store) = (self.tree.share(), self.store.view());
                     let job = HashJob::new(tree, store, Visibility::Kept, next.at, next.before);
                     self.maintenance.stage = Stage::Hash(Box::new(job), next.at);
                 }

@@ -54,7 +54,7 @@ impl Mvcc {
 
     pub(crate) fn from_parts(tree: Tree, mut store: Store, revision: i64, compacted: i64) -> Self {
         let view = View {
-            tree: tree.clone(),
+            tree: tree.share(),
             store: store.view(),
             revision,
             compacted,
@@ -101,7 +101,7 @@ impl Mvcc {
 
     /// Loads the index for keys that are written next into the processor's cache, for the first
     /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes nothing.
-    pub fn prefetch(&self, keys: &[&[u8]]) {
+    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         self.tree.prefetch(keys);
     }
 
@@ -162,7 +162,7 @@ impl Mvcc {
 
     fn show(&mut self) {
         let view = View {
-            tree: self.tree.clone(),
+            tree: self.tree.share(),
             store: self.store.view(),
             revision: self.revision,
             compacted: self.compacted,

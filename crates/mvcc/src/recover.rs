@@ -63,7 +63,7 @@ impl Mvcc {
             let group = records.by_ref().take(PREFETCH_KEYS_MAX);
             let group = group.collect::<Result<Vec<_>, _>>()?;
             let parsed = group.iter().filter_map(|found| record::parse(&found.data));
-            tree.prefetch(&parsed.map(|parts| parts.key).collect::<Vec<_>>());
+            tree.prefetch(parsed.map(|parts| parts.key));
             for found in &group {
                 follow(&mut tree, found, &cut).map_err(|reason| damaged(&path, 0, reason))?;
                 live.insert(found.place);

@@ -1,7 +1,7 @@
 //! The readers' side of the key-value store: published views.
 
 use crate::hash::{self, CompactionHashes, HashJob, Visibility};
-use crate::index::Tree;
+use crate::index::SharedTree;
 use crate::range::Reader;
 use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
 use arc_swap::ArcSwap;
@@ -28,7 +28,7 @@ impl Views {
 /// Holding a view keeps its memory, so long reads use a newer view for each chunk.
 #[derive(Clone, Debug)]
 pub struct View {
-    pub(crate) tree: Tree,
+    pub(crate) tree: SharedTree,
     pub(crate) store: tenet_store::View,
     pub(crate) revision: i64,
     /// -1 if never.

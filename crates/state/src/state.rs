@@ -79,7 +79,7 @@ impl State {
     }
 
     /// See [`Mvcc::prefetch`].
-    pub fn prefetch(&self, keys: &[&[u8]]) {
+    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         self.mvcc.prefetch(keys);
     }
 

@@ -8,13 +8,14 @@ use tenet_proto::nested::written_key;
 impl<W: Waiter> Applier<W> {
     /// Prefetches for the first [`PREFETCH_KEYS_MAX`] entries of the backlog.
     pub(super) fn prefetch(&self) {
-        let mut keys = [&[][..]; PREFETCH_KEYS_MAX];
-        let next = self.backlog.iter().take(PREFETCH_KEYS_MAX);
-        let mut count = 0;
-        for key in next.filter_map(|(entry, _)| written_key(&entry.data)) {
-            keys[count] = key;
-            count += 1;
+        if self.backlog.len() < 2 {
+            return;
         }
-        self.state.prefetch(&keys[..count]);
+        let next = self.backlog.iter().take(PREFETCH_KEYS_MAX);
+        self.state.prefetch(next.filter_map(|(entry, local)| {
+            // A local put is applied from its request, so its entry need not be loaded.
+            let put = local.as_ref().and_then(|local| local.request.put.as_ref());
+            put.map_or_else(|| written_key(&entry.data), |put| Some(&put.key[..]))
+        }));
     }
 }

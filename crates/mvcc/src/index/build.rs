@@ -73,7 +73,7 @@ impl Builder {
             level = parents(level);
         }
         let (_, root) = level.pop().expect("one is left");
-        Tree { root }
+        Tree::of(root)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Checks every invariant of an index, for tests.
 
 use super::inner::SepRef;
-use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Summary, Tree};
+use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Tree};
 use tenet_store::Rev;
 
 /// The number of nodes and levels of an index.
@@ -10,6 +10,8 @@ pub(crate) struct Shape {
     pub(crate) depth: usize,
     pub(crate) leaves: usize,
     pub(crate) inners: usize,
+    /// The overwrites that were added in place.
+    pub(crate) overwrites: usize,
 }
 
 /// Checks the whole index.
@@ -17,8 +19,12 @@ pub(crate) struct Shape {
 /// # Panics
 /// If an invariant is violated.
 pub(crate) fn check(tree: &Tree) -> Shape {
-    let mut check = Check::default();
+    let mut check = Check {
+        newest: tree.newest,
+        ..Check::default()
+    };
     let depth = check.child(&tree.root, None, None, true);
+    assert_eq!(check.entries, tree.entries());
     Shape {
         depth,
         ..check.shape
@@ -28,6 +34,8 @@ pub(crate) fn check(tree: &Tree) -> Shape {
 #[derive(Default)]
 struct Check {
     shape: Shape,
+    newest: Rev,
+    entries: u64,
     /// The last entry so far.
     last: Option<(Vec<u8>, Rev)>,
 }
@@ -44,7 +52,14 @@ impl Check {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
                 assert!(root || !leaf.entries.is_empty(), "an empty leaf");
-                self.leaf(leaf, lower, upper);
+                let overwrites = leaf.overwrites.up_to(self.newest).count();
+                let is_compacted = child.sum.entries > child.sum.live;
+                assert!(
+                    overwrites == 0 || is_compacted,
+                    "a compaction would skip overwrites"
+                );
+                self.shape.overwrites += overwrites;
+                self.leaf(&leaf.as_of(self.newest), lower, upper);
                 1
             }
             Node::Inner(inner) => {
@@ -71,6 +86,7 @@ impl Check {
 
     fn leaf(&mut self, leaf: &Leaf, lower: Option<SepRef<'_>>, upper: Option<SepRef<'_>>) {
         assert!(leaf.entries.len() <= LEAF_ENTRIES_MAX);
+        self.entries += leaf.entries.len() as u64;
         let used: Vec<u16> = leaf.entries.iter().map(|entry| entry.key).collect();
         assert!(used.is_sorted(), "keys out of order");
         let mut distinct = used.clone();
@@ -110,10 +126,5 @@ fn is_before(sep: SepRef<'_>, key: &[u8], rev: Rev) -> bool {
 
 /// The summary of the whole index, for comparison with a model.
 pub(crate) fn totals(tree: &Tree) -> (u64, u64, i64) {
-    let Summary {
-        entries,
-        live,
-        liveness_changed,
-    } = tree.root.sum;
-    (entries, live, liveness_changed)
+    (tree.entries(), tree.live(), tree.root.sum.liveness_changed)
 }

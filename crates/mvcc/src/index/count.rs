@@ -1,4 +1,6 @@
 //! Counts live keys without visiting each one.
+//!
+//! An overwrite changes no count, so those that were added in place are not looked at.
 
 use super::inner::SepRef;
 use super::{Child, Inner, KeyRange, Leaf, Node, Tree};

@@ -2,11 +2,15 @@
 //!
 //! A leaf holds entries in order of (key ascending, revision descending). Its keys are stored
 //! separately, each once however many revisions it has, with their common prefix removed. Versions
-//! of a leaf share the keys until one is added or removed, so overwriting a key copies only fixed
-//! fields.
+//! of a leaf share the keys until one is added or removed.
+//!
+//! Its newest overwrites are not among its entries. Invariant: both together are at most
+//! [`LEAF_ENTRIES_MAX`].
 
+use super::overwrites::{Overwrite, Overwrites};
 use super::prefetch::lines;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary};
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
@@ -189,18 +193,13 @@ pub(super) struct Leaf {
     /// Whether the previous leaf ends with newer entries of the first key, so that its head is not
     /// here.
     pub(super) continues: bool,
+    pub(super) overwrites: Overwrites,
 }
 
 impl Clone for Leaf {
-    /// Copies the leaf with space for one more entry, since a leaf is copied to be written.
+    /// Copies the leaf for the writer, with all overwrites among its entries.
     fn clone(&self) -> Self {
-        let mut entries = Vec::with_capacity(self.entries.len() + 1);
-        entries.extend_from_slice(&self.entries);
-        Leaf {
-            keys: Arc::clone(&self.keys),
-            entries,
-            continues: self.continues,
-        }
+        self.merged(Rev::MAX)
     }
 }
 
@@ -210,6 +209,7 @@ impl Leaf {
             keys: Arc::new(Keys::default()),
             entries: Vec::new(),
             continues: false,
+            overwrites: Overwrites::default(),
         }
     }
 
@@ -233,7 +233,78 @@ impl Leaf {
             keys: Arc::new(Keys::build(used.into_iter())),
             entries: packed,
             continues,
+            overwrites: Overwrites::default(),
         }
+    }
+
+    /// The number of entries and overwrites, for the writer.
+    pub(super) fn len(&self) -> usize {
+        self.entries.len() + self.overwrites.count()
+    }
+
+    /// The leaf with its overwrites up to revision `newest` among its entries.
+    #[inline]
+    pub(super) fn as_of(&self, newest: Rev) -> Cow<'_, Leaf> {
+        match self.overwrites.up_to(newest).next() {
+            None => Cow::Borrowed(self),
+            Some(_) => Cow::Owned(self.merged(newest)),
+        }
+    }
+
+    /// Moves the overwrites among the entries.
+    pub(super) fn merge_overwrites(&mut self) {
+        if self.overwrites.count() > 0 {
+            *self = self.merged(Rev::MAX);
+        }
+    }
+
+    /// A copy with the overwrites up to revision `newest` among its entries, and with space for one
+    /// more, since a leaf is often copied to be written.
+    fn merged(&self, newest: Rev) -> Leaf {
+        let mut later = Vec::from_iter(self.overwrites.up_to(newest));
+        later.sort_unstable_by_key(|one| (one.key, std::cmp::Reverse(one.rev)));
+        let mut entries = Vec::with_capacity(self.entries.len() + later.len() + 1);
+        let mut copied = 0;
+        for of_key in later.chunk_by(|one, next| one.key == next.key) {
+            let start = self.start_of(of_key[0].key.into());
+            entries.extend_from_slice(&self.entries[copied..start]);
+            copied = start;
+            let numbered = of_key.iter().zip((1..=of_key.len()).rev());
+            entries
+                .extend(numbered.map(|(one, nth)| self.entries[start].overwritten(one.rev, nth)));
+        }
+        entries.extend_from_slice(&self.entries[copied..]);
+        Leaf {
+            keys: Arc::clone(&self.keys),
+            entries,
+            continues: self.continues,
+            overwrites: Overwrites::default(),
+        }
+    }
+
+    /// The newest entry of key number `key` up to revision `wanted`. Only overwrites up to revision
+    /// `visible` count.
+    pub(super) fn find(&self, key: usize, wanted: Rev, visible: Rev) -> Option<Entry> {
+        let history = &self.entries[self.start_of(key)..];
+        let head = &history[0];
+        if head.rev() > wanted {
+            let is_own = |entry: &Entry| usize::from(entry.key) == key;
+            let older = history.partition_point(|entry| is_own(entry) && entry.rev() > wanted);
+            return history.get(older).copied().filter(is_own);
+        }
+        let later = self.overwrites.up_to(visible);
+        let last = later.filter(|one| one.key == head.key).zip(1..).last();
+        Some(last.map_or(*head, |(one, nth)| head.overwritten(one.rev, nth)))
+    }
+
+    /// Writes `key` in place, and returns the new entry. `None` if the key is not alive, or there is no
+    /// space. The leaf must be the one for the head of the key.
+    pub(super) fn overwrite(&self, key: &[u8], rev: Rev) -> Option<Entry> {
+        let head = self.find(self.keys.find(key).ok()?, Rev::MAX, Rev::MAX)?;
+        let is_added = !head.tombstone
+            && self.len() < LEAF_ENTRIES_MAX
+            && self.overwrites.push(Overwrite { rev, key: head.key });
+        is_added.then(|| head.overwritten(rev, 1))
     }
 
     pub(super) fn key_of(&self, at: usize) -> KeyRef<'_> {
@@ -250,8 +321,19 @@ impl Leaf {
 
     /// The position of the first entry of key number `key`, or where it would be.
     pub(super) fn start_of(&self, key: usize) -> usize {
-        self.entries
+        key + self
+            .around(key)
             .partition_point(|entry| (entry.key as usize) < key)
+    }
+
+    /// The entries among which the first of key number `key` is. Every key has one, so it is behind its
+    /// number by at most the number of the others.
+    pub(super) fn around(&self, key: usize) -> &[Entry] {
+        let others = match key {
+            0 => 0,
+            _ => self.entries.len() - self.keys.len(),
+        };
+        &self.entries[key..self.entries.len().min(key + others + 1)]
     }
 
     /// The position of the first entry at or after (`key`, `rev`).
@@ -267,18 +349,15 @@ impl Leaf {
 
     /// Inserts a new head for `key`. `make` gets the previous head.
     pub(super) fn insert(&mut self, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Entry) {
-        let number = match self.keys.find(key) {
-            Ok(number) => number,
-            Err(number) => {
-                self.keys.insert(number, key);
-                let start = self.start_of(number);
-                for entry in &mut self.entries[start..] {
-                    entry.key += 1;
-                }
-                number
-            }
-        };
+        let found = self.keys.find(key);
+        let number = found.unwrap_or_else(|above| above);
         let start = self.start_of(number);
+        if found.is_err() {
+            self.keys.insert(number, key);
+            for entry in &mut self.entries[start..] {
+                entry.key += 1;
+            }
+        }
         let before = self.entries.get(start);
         let entry = make(before.filter(|entry| entry.key as usize == number));
         if self.entries.len() == self.entries.capacity() {
@@ -326,11 +405,12 @@ impl Leaf {
 
     /// Joins this leaf with the next one, which may continue the last key of this one.
     pub(super) fn join(&self, next: &Leaf) -> Leaf {
+        let (own, next) = (self.as_of(Rev::MAX), next.as_of(Rev::MAX));
         let shared = usize::from(next.continues);
         let mut keys: Vec<KeyRef<'_>> = (0..self.keys.len()).map(|at| self.keys.get(at)).collect();
         let base = (keys.len() - shared) as u16;
         keys.extend((shared..next.keys.len()).map(|at| next.keys.get(at)));
-        let mut entries = self.entries.clone();
+        let mut entries = own.entries.clone();
         entries.extend(next.entries.iter().map(|entry| Entry {
             key: entry.key + base,
             ..*entry

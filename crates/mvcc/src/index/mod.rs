@@ -1,9 +1,9 @@
 //! The ordered index: the revisions of each key.
 //!
 //! A path-copying B+tree over (key ascending, revision descending), with one entry per revision of
-//! a key. Nodes are immutable once another tree shares them: [`Tree::clone`] costs nothing and the
-//! clone never changes, while the writer copies each node that it touches once and then edits it in
-//! place until the next clone. So readers hold a clone and never wait.
+//! a key. [`Tree::share`] costs nothing and what it returns never changes, so readers never wait. The
+//! writer adds most overwrites in place, where readers ignore them ([`overwrites`]). For any other
+//! write it copies each node that it touches once, and then edits it until the tree is shared again.
 //!
 //! Every parent knows three things of each subtree: the number of entries, the number of live keys,
 //! and the newest revision at which a key was created or deleted. So the live keys of a range are
@@ -13,7 +13,8 @@
 //! Invariants (all verified by the `check` module in tests): entries are strictly ordered; the
 //! older entries of a key are removed before its newer ones, so a leaf that continues the history
 //! of a key always follows one that ends with it; the head of a key is in the leaf where its next
-//! entry will go.
+//! entry will go. Summaries do not count overwrites that were added in place, and only a leaf with
+//! a superseded entry has some, so a summary still shows whether there is anything to compact.
 //!
 //! The index knows no values, only revisions.
 
@@ -24,6 +25,7 @@ mod count;
 mod inner;
 mod key;
 mod leaf;
+mod overwrites;
 mod prefetch;
 mod prune;
 mod stats;
@@ -38,6 +40,7 @@ use leaf::Leaf;
 pub use prefetch::PREFETCH_KEYS_MAX;
 pub(crate) use prune::PruneAt;
 pub use stats::IndexStats;
+use std::ops::Deref;
 use std::sync::Arc;
 use tenet_store::Rev;
 pub(crate) use visit::{Leaves, Position};
@@ -79,12 +82,22 @@ impl Entry {
     pub(crate) const fn rev(&self) -> Rev {
         Rev::new(self.main, self.sub)
     }
+
+    /// The entry of the `nth` write after this one, at `rev`, with no deletion in between.
+    fn overwritten(&self, rev: Rev, nth: usize) -> Entry {
+        Entry {
+            main: rev.main,
+            sub: rev.sub,
+            version: self.version + nth as i64,
+            ..*self
+        }
+    }
 }
 
 /// What a parent knows of a subtree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Summary {
-    /// The number of entries.
+    /// The number of entries, without the overwrites that were added in place.
     entries: u64,
     /// The number of live keys whose head is in the subtree.
     live: u64,
@@ -142,17 +155,36 @@ impl Child {
     }
 }
 
-/// The index.
-#[derive(Clone, Debug)]
+/// The index. It has no `Clone`, since two writers would add to the same leaves.
+#[derive(Debug)]
 pub(crate) struct Tree {
     root: Child,
+    /// The revision of the last write. Later overwrites in its leaves are not part of this tree.
+    newest: Rev,
+    entries: u64,
 }
 
 impl Default for Tree {
     fn default() -> Self {
-        Tree {
-            root: Child::new(Node::Leaf(Leaf::new())),
-        }
+        Tree::of(Child::new(Node::Leaf(Leaf::new())))
+    }
+}
+
+/// A state of the index that can only be read.
+#[derive(Debug, Default)]
+pub(crate) struct SharedTree(Tree);
+
+impl Clone for SharedTree {
+    fn clone(&self) -> Self {
+        self.0.share()
+    }
+}
+
+impl Deref for SharedTree {
+    type Target = Tree;
+
+    fn deref(&self) -> &Tree {
+        &self.0
     }
 }
 
@@ -163,6 +195,15 @@ struct Written {
 }
 
 impl Tree {
+    /// The tree of new nodes.
+    fn of(root: Child) -> Tree {
+        Tree {
+            newest: Rev::MIN,
+            entries: root.sum.entries,
+            root,
+        }
+    }
+
     /// The number of live keys.
     pub(crate) fn live(&self) -> u64 {
         self.root.sum.live
@@ -170,7 +211,15 @@ impl Tree {
 
     /// The number of entries.
     pub(crate) fn entries(&self) -> u64 {
-        self.root.sum.entries
+        self.entries
+    }
+
+    /// The index as it is now, for readers.
+    pub(crate) fn share(&self) -> SharedTree {
+        SharedTree(Tree {
+            root: self.root.clone(),
+            ..*self
+        })
     }
 
     /// The newest entry of `key` up to main revision `at`, tombstones included.
@@ -191,18 +240,20 @@ impl Tree {
                 }
             }
         };
-        let here = leaf.lower_bound(key, wanted);
-        let (leaf, at) = if here < leaf.entries.len() {
-            (leaf, here)
-        } else {
-            let leaf = match next? {
-                Node::Leaf(leaf) => leaf,
-                Node::Inner(inner) => inner.first_leaf(),
-            };
-            (leaf, 0)
+        let visible = wanted.min(self.newest);
+        let end = match leaf.keys.find(key) {
+            Ok(number) => match leaf.find(number, wanted, visible) {
+                Some(entry) => return Some(entry),
+                None => number + 1,
+            },
+            Err(above) => above,
         };
-        let entry = leaf.entries[at];
-        (leaf.key_of(at).cmp_bytes(key).is_eq()).then_some(entry)
+        let leaf = match next.filter(|_| end == leaf.keys.len())? {
+            Node::Leaf(leaf) => leaf,
+            Node::Inner(inner) => inner.first_leaf(),
+        };
+        let is_first = leaf.key_of(0).cmp_bytes(key).is_eq();
+        is_first.then(|| leaf.find(0, wanted, visible)).flatten()
     }
 
     /// The newest entry of `key`, if the key is alive.
@@ -212,10 +263,27 @@ impl Tree {
 
     /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev) -> Entry {
+        if let Some(entry) = self.overwrite(key, rev) {
+            return entry;
+        }
         self.write(key, rev, |head| match head {
             Some(head) if !head.tombstone => Entry::new(rev, head.create, head.version + 1, false),
             _ => Entry::new(rev, rev.main, 1, false),
         })
+    }
+
+    /// Writes a live key in place, if its leaf allows that.
+    fn overwrite(&mut self, key: &[u8], rev: Rev) -> Option<Entry> {
+        let mut child = &self.root;
+        let entry = loop {
+            match &*child.node {
+                _ if child.sum.entries == child.sum.live => return None,
+                Node::Leaf(leaf) => break leaf.overwrite(key, rev)?,
+                Node::Inner(inner) => child = &inner.children[inner.child_at(key, rev)],
+            }
+        };
+        (self.newest, self.entries) = (rev, self.entries + 1);
+        Some(entry)
     }
 
     /// Writes a tombstone for `key`, which must be alive.
@@ -236,6 +304,7 @@ impl Tree {
 
     fn write(&mut self, key: &[u8], rev: Rev, make: impl FnOnce(Option<&Entry>) -> Entry) -> Entry {
         let written = write(&mut self.root, key, rev, make);
+        (self.newest, self.entries) = (rev, self.entries + 1);
         if let Some((sep, right)) = written.split {
             let left = std::mem::replace(&mut self.root, right.clone());
             let seps = std::iter::once(sep.as_ref());
@@ -254,6 +323,7 @@ fn write(
 ) -> Written {
     match Arc::make_mut(&mut child.node) {
         Node::Leaf(leaf) => {
+            leaf.merge_overwrites();
             let (mut entry, mut was_live) = (None, false);
             leaf.insert(key, |head| {
                 was_live = head.is_some_and(|head| !head.tombstone);
@@ -270,6 +340,7 @@ fn write(
             }
             child.sum.live -= u64::from(was_live);
             child.sum.add_entry(&entry, true);
+            child.sum.entries = leaf.entries.len() as u64;
             Written { entry, split: None }
         }
         Node::Inner(inner) => {

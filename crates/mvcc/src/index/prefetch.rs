@@ -7,22 +7,30 @@
 
 use super::{Child, Entry, Node, Tree};
 use std::hint::black_box;
-use std::sync::Arc;
 use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
-/// With fewer live keys their paths stay in the cache anyway.
-const KEYS_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
+/// With fewer entries the index stays in the cache anyway.
+const ENTRIES_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
 const CACHE_LINE_BYTES: usize = 64;
 
 impl Tree {
-    /// Prefetches the paths to the heads of keys, the first [`PREFETCH_KEYS_MAX`] of them.
-    pub(crate) fn prefetch(&self, keys: &[&[u8]]) {
-        let keys = &keys[..keys.len().min(PREFETCH_KEYS_MAX)];
-        if keys.len() < 2 || self.live() < KEYS_MIN {
+    /// Prefetches the paths to the heads of keys, the first [`PREFETCH_KEYS_MAX`] of them. Takes none
+    /// from the iterator if the index is small.
+    pub(crate) fn prefetch<'a>(&self, next: impl Iterator<Item = &'a [u8]>) {
+        if self.entries() < ENTRIES_MIN {
             return;
         }
+        let mut keys = [&[][..]; PREFETCH_KEYS_MAX];
+        let places = keys.iter_mut().zip(next);
+        let count = places.map(|(place, key)| *place = key).count();
+        if count > 1 {
+            self.load_paths(&keys[..count]);
+        }
+    }
+
+    fn load_paths(&self, keys: &[&[u8]]) {
         let nodes = &mut [&*self.root.node; PREFETCH_KEYS_MAX][..keys.len()];
         // All leaves have the same depth.
         while let Node::Inner(_) = nodes[0] {
@@ -37,7 +45,20 @@ impl Tree {
             }
         }
         load(nodes);
+        load_heads(nodes, keys);
     }
+}
+
+/// Loads the entries of leaves among which the heads of the keys are.
+fn load_heads(leaves: &[&Node], keys: &[&[u8]]) {
+    let mut around: [&[Entry]; PREFETCH_KEYS_MAX] = Default::default();
+    for ((around, node), key) in around.iter_mut().zip(leaves).zip(keys) {
+        if let Node::Leaf(leaf) = node {
+            *around = leaf.around(leaf.keys.find(key).unwrap_or_else(|above| above));
+        }
+    }
+    let entries = around.into_iter().flat_map(lines);
+    black_box(entries.fold(0, |sum, entry| sum ^ entry.key));
 }
 
 /// Loads nodes: first what each points to, then what that points to.
@@ -47,16 +68,9 @@ fn load(nodes: &[&Node]) {
         sum += match node {
             Node::Inner(inner) => {
                 let children = lines::<Child>(&inner.children);
-                Arc::strong_count(&inner.seps)
-                    + inner.seps.len()
-                    + children.fold(0, |sum, child| sum ^ child.sum.entries as usize)
+                inner.seps.len() + children.fold(0, |sum, child| sum ^ child.sum.entries as usize)
             }
-            Node::Leaf(leaf) => {
-                let entries = lines::<Entry>(&leaf.entries);
-                Arc::strong_count(&leaf.keys)
-                    + leaf.keys.len()
-                    + entries.fold(0, |sum, entry| sum ^ usize::from(entry.key))
-            }
+            Node::Leaf(leaf) => leaf.keys.len() + leaf.overwrites.load(),
         };
     }
     for node in nodes {

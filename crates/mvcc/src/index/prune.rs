@@ -77,6 +77,7 @@ impl Tree {
                 }
             }
         }
+        self.entries -= prune.dropped.len() as u64;
         Pruned {
             next,
             dropped: prune.dropped,
@@ -88,7 +89,7 @@ impl Tree {
         match change {
             Change::None => return,
             Change::To(child) => self.root = child,
-            Change::Gone => *self = Tree::default(),
+            Change::Gone => self.root = Tree::default().root,
         }
         while let Node::Inner(inner) = &*self.root.node {
             let [only] = &inner.children[..] else { break };
@@ -132,7 +133,7 @@ impl Prune {
             return Change::None;
         }
         match &*child.node {
-            Node::Leaf(leaf) => self.leaf(leaf, from, upper),
+            Node::Leaf(leaf) => self.leaf(&leaf.as_of(Rev::MAX), from, upper),
             Node::Inner(inner) => self.inner(inner, from, upper),
         }
     }
@@ -223,6 +224,7 @@ impl Prune {
 fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
     match &*child.node {
         Node::Leaf(leaf) => {
+            let leaf = leaf.as_of(Rev::MAX);
             let at = leaf.lower_bound(key, rev);
             let entry = leaf.entries.get(at);
             assert!(
@@ -301,7 +303,7 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
     let fits = |sum: usize, max: usize| sum <= max - max / 4;
     let node = match (&*left.node, &*right.node) {
         (Node::Leaf(left), Node::Leaf(right)) => {
-            let entries = left.entries.len() + right.entries.len();
+            let entries = left.len() + right.len();
             let key_bytes = left.keys.full_len() + right.keys.full_len();
             if !fits(entries, LEAF_ENTRIES_MAX) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
                 return None;

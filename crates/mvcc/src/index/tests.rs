@@ -2,7 +2,8 @@
 
 use super::check::{Shape, check, totals};
 use super::{
-    Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Position, PruneAt, Tree,
+    Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Position,
+    PruneAt, Tree,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ const ALL: KeyRange<'static> = KeyRange::From(&[], None);
 /// All entries in the order of the index.
 type Model = BTreeMap<(Vec<u8>, Reverse<Rev>), Entry>;
 
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Twin {
     tree: Tree,
     model: Model,
@@ -32,6 +33,15 @@ impl Twin {
         }
     }
 
+    /// The present state, only to be read.
+    fn pinned(&self) -> Twin {
+        Twin {
+            tree: self.tree.share().0,
+            model: self.model.clone(),
+            ..*self
+        }
+    }
+
     fn find(&self, key: &[u8], at: i64) -> Option<&Entry> {
         let from = (key.to_vec(), Reverse(Rev::new(at, u32::MAX)));
         let ((found, _), entry) = self.model.range(from..).next()?;
@@ -39,7 +49,7 @@ impl Twin {
     }
 
     fn write(&mut self, key: &[u8], rev: Rev, delete: bool) {
-        self.tree.prefetch(&[b"", key, b"\xff"]);
+        self.tree.prefetch([b"", key, b"\xff"].into_iter());
         let head = self
             .find(key, i64::MAX)
             .copied()
@@ -54,7 +64,7 @@ impl Twin {
                 let create = head.map_or(rev.main, |head| head.create);
                 let version = head.map_or(1, |head| head.version + 1);
                 let entry = Entry::new(rev, create, version, false);
-                assert_eq!(self.tree.put(key, rev), entry);
+                assert_eq!(plain(&self.tree.put(key, rev)), entry);
                 entry
             }
         };
@@ -80,10 +90,7 @@ impl Twin {
         let expected = self.in_range(range, at);
         let mut found = Vec::new();
         let end: ControlFlow<()> = self.tree.visit(range, at, |key, entry| {
-            found.push((
-                key.to_vec(),
-                Entry::new(entry.rev(), entry.create, entry.version, entry.tombstone),
-            ));
+            found.push((key.to_vec(), plain(entry)));
             ControlFlow::Continue(())
         });
         assert!(end.is_continue());
@@ -103,7 +110,7 @@ impl Twin {
         let _: ControlFlow<()> = self.tree.visit_entries(&start, |key, entry, head| {
             let (key_there, Reverse(rev)) = expected[at].0;
             assert!(key.cmp_bytes(key_there).is_eq());
-            assert_eq!(entry.rev(), *rev);
+            assert_eq!(plain(entry), *expected[at].1);
             let newest = self.find(key_there, i64::MAX).map(Entry::rev);
             assert_eq!(head, newest == Some(*rev));
             at += 1;
@@ -130,6 +137,9 @@ impl Twin {
             totals(&self.tree),
             (self.model.len() as u64, live, liveness_changed)
         );
+        let (mut leaves, mut all) = (Leaves::new(&self.tree), Vec::new());
+        while leaves.next(|_, entry, _| all.push(plain(entry))) {}
+        assert!(all.iter().eq(self.model.values()));
         for _ in 0..12 {
             let (a, b) = (random_key(rng), random_key(rng));
             let at = self.compacted.max(1)
@@ -140,10 +150,7 @@ impl Twin {
             self.compare_range(ALL, at);
             self.compare_range(KeyRange::One(&a), at);
             let found = self.tree.find(&a, at);
-            assert_eq!(
-                found.map(|entry| entry.rev()),
-                self.find(&a, at).map(Entry::rev)
-            );
+            assert_eq!(found.as_ref().map(plain), self.find(&a, at).copied());
             self.compare_entries(&a, Rev::new(at, 0));
         }
         shape
@@ -168,6 +175,11 @@ impl Twin {
         self.compacted = at;
         gone
     }
+}
+
+/// An entry without its place in a leaf.
+fn plain(entry: &Entry) -> Entry {
+    Entry { key: 0, ..*entry }
 }
 
 /// Few short keys, so that they are prefixes of each other and get long histories.
@@ -203,7 +215,7 @@ fn run(seed: u64, steps: usize, delete_percent: u64, hot_percent: u64) -> Shape 
             );
         }
         if rng.below(40) == 0 {
-            pinned.push(twin.clone());
+            pinned.push(twin.pinned());
         }
         if rng.below(25) == 0 {
             compact(&mut twin, &mut rng);
@@ -266,6 +278,22 @@ fn long_histories_and_many_deletes_agree_with_the_map() {
 }
 
 #[test]
+fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
+    let mut tree = Tree::default();
+    tree.put(b"key", Rev::new(2, 0));
+    tree.put(b"key", Rev::new(3, 0));
+    let earlier = tree.share();
+    tree.put(b"key", Rev::new(4, 0));
+    assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+    assert_eq!(
+        (check(&tree).overwrites, check(&earlier).overwrites),
+        (1, 0)
+    );
+    let head = |tree: &Tree| tree.head(b"key").map(|head| (head.main, head.version));
+    assert_eq!((head(&tree), head(&earlier)), (Some((4, 3)), Some((3, 2))));
+}
+
+#[test]
 fn keys_in_order_fill_leaves() {
     let mut tree = Tree::default();
     let count = 1_000;
@@ -314,7 +342,7 @@ fn pruning_nearly_everything_shrinks_the_tree() {
         main += 1;
         tree.delete(key, Rev::new(main, 0));
     }
-    let old = tree.clone();
+    let old = tree.share();
     let before = check(&old);
     let mut next = Some(PruneAt::default());
     while let Some(from) = next {

@@ -29,6 +29,7 @@ impl Tree {
         }
         let mut walk = Walk {
             at,
+            visible: self.newest.min(Rev::new(at, u32::MAX)),
             from: Some(from),
             to,
             found: false,
@@ -47,30 +48,43 @@ impl Tree {
         from: &Position,
         mut see: impl FnMut(KeyRef<'_>, &Entry, bool) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
-        entries(&self.root.node, Some((&from.key, from.rev)), &mut see)
+        entries(
+            &self.root.node,
+            self.newest,
+            Some((&from.key, from.rev)),
+            &mut see,
+        )
     }
 }
 
 /// The leaves of an index in order. Each is released once it was visited, so that a long iteration
 /// keeps only the rest in memory while the writer goes on.
 #[derive(Debug)]
-pub(crate) struct Leaves(Vec<Arc<Node>>);
+pub(crate) struct Leaves {
+    rest: Vec<Arc<Node>>,
+    newest: Rev,
+}
 
 impl Leaves {
-    pub(crate) fn new(tree: Tree) -> Self {
-        Leaves(vec![tree.root.node])
+    pub(crate) fn new(tree: &Tree) -> Self {
+        Leaves {
+            rest: vec![Arc::clone(&tree.root.node)],
+            newest: tree.newest,
+        }
     }
 
     /// Calls `see` with every entry of the next leaf, in order, with its key and whether it is the
     /// key's head. Returns whether there was a leaf.
     pub(crate) fn next(&mut self, mut see: impl FnMut(KeyRef<'_>, &Entry, bool)) -> bool {
-        while let Some(node) = self.0.pop() {
+        while let Some(node) = self.rest.pop() {
             match &*node {
                 Node::Inner(inner) => {
                     let children = inner.children.iter().rev();
-                    self.0.extend(children.map(|child| Arc::clone(&child.node)));
+                    self.rest
+                        .extend(children.map(|child| Arc::clone(&child.node)));
                 }
                 Node::Leaf(leaf) => {
+                    let leaf = leaf.as_of(self.newest);
                     let mut before = leaf.key_number_before(0);
                     for (at, entry) in leaf.entries.iter().enumerate() {
                         let head = before != Some(entry.key);
@@ -118,11 +132,13 @@ impl Position {
 
 fn entries<B>(
     node: &Node,
+    newest: Rev,
     from: Option<(&[u8], Rev)>,
     see: &mut impl FnMut(KeyRef<'_>, &Entry, bool) -> ControlFlow<B>,
 ) -> ControlFlow<B> {
     match node {
         Node::Leaf(leaf) => {
+            let leaf = leaf.as_of(newest);
             let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
             let mut before = leaf.key_number_before(start);
             for (at, entry) in leaf.entries.iter().enumerate().skip(start) {
@@ -134,7 +150,7 @@ fn entries<B>(
         Node::Inner(inner) => {
             let start = from.map_or(0, |(key, rev)| inner.child_at(key, rev));
             for (at, child) in inner.children.iter().enumerate().skip(start) {
-                entries(&child.node, from.filter(|_| at == start), see)?;
+                entries(&child.node, newest, from.filter(|_| at == start), see)?;
             }
         }
     }
@@ -151,6 +167,8 @@ enum Stop<B> {
 
 struct Walk<'a, F> {
     at: i64,
+    /// The newest overwrite that matters.
+    visible: Rev,
     /// The start of the range; `None` once the iteration is inside it.
     from: Option<&'a [u8]>,
     to: Option<&'a [u8]>,
@@ -163,7 +181,7 @@ struct Walk<'a, F> {
 impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     fn node(&mut self, node: &Node, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
         match node {
-            Node::Leaf(leaf) => self.leaf(leaf),
+            Node::Leaf(leaf) => self.leaf(&leaf.as_of(self.visible)),
             Node::Inner(inner) => self.inner(inner, upper),
         }
     }
