@@ -1,6 +1,6 @@
 //! The writer's side of the store.
 //!
-//! A batch of appends becomes one small immutable segment. Eight neighbours of one level are merged
+//! A batch of appends becomes one small immutable segment. Eight small neighbours of one level are merged
 //! into one of the next, and once [`STORE_SEGMENT_BYTES`] are collected they are sealed. A flush
 //! writes the sealed segments that are in memory into files, from which they are read from then
 //! on. So the list of sealed segments begins with files and ends with segments that are only in
@@ -32,6 +32,9 @@ use tenet_base::{ClusterId, MemberId};
 
 /// The number of neighbouring segments of one level that are merged.
 const MERGE_FANIN: usize = 8;
+/// A segment in memory with so many bytes of records is sealed as it is, and neighbours with four times
+/// as many are not merged: the copy would cost more than the longer list.
+const LARGE_SEGMENT_BYTES: usize = 32 * 1024;
 /// Target size of a file, if there is space.
 pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// Maximum bytes read by one rewrite.
@@ -687,7 +690,8 @@ impl Store {
         while let Some(start) = self.list.tail.len().checked_sub(MERGE_FANIN) {
             let level = self.list.tail[start].level;
             let group = &self.list.tail[start..];
-            if group.iter().any(|placed| placed.level != level) || !joinable(group) {
+            let is_large = group.iter().map(data_bytes).sum::<usize>() >= 4 * LARGE_SEGMENT_BYTES;
+            if is_large || group.iter().any(|placed| placed.level != level) || !joinable(group) {
                 return;
             }
             let merged = Placed::new(merge(group), level + 1);
@@ -700,7 +704,9 @@ impl Store {
     /// Turns the whole tail into sealed segments.
     fn seal_tail(&mut self) {
         let tail = std::mem::take(&mut self.list.tail);
-        for run in runs(&tail) {
+        let is_small = |placed: &Placed| data_bytes(placed) < LARGE_SEGMENT_BYTES;
+        let groups = tail.chunk_by(|one, next| is_small(one) && is_small(next));
+        for run in groups.flat_map(runs) {
             let placed = match run {
                 [one] => one.clone(),
                 group => Placed::new(merge(group), 0),
@@ -710,6 +716,10 @@ impl Store {
         }
         self.tail_bytes = 0;
     }
+}
+
+fn data_bytes(placed: &Placed) -> usize {
+    placed.segment.directory().data_bytes()
 }
 
 fn segments_of(group: &[Placed]) -> Vec<Arc<Segment>> {
@@ -737,8 +747,7 @@ fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
 
 /// Whether one segment can hold the group, by its bytes and by the span of its revisions.
 fn joinable(group: &[Placed]) -> bool {
-    let directories = group.iter().map(|placed| placed.segment.directory());
-    let bytes: usize = directories.map(|directory| directory.data_bytes()).sum();
+    let bytes: usize = group.iter().map(data_bytes).sum();
     let (first, last) = (&group[0], &group[group.len() - 1]);
     let span = last.segment.directory().last_main() - first.first.main;
     bytes <= DATA_BYTES_MAX && u32::try_from(span).is_ok()

@@ -508,6 +508,22 @@ fn the_tail_stays_short_and_segments_span_any_gap() {
 }
 
 #[test]
+fn a_large_batch_is_not_copied_again_and_the_tail_has_a_bound() {
+    for (batch_bytes, is_kept) in [(17_000, false), (40_000, true)] {
+        let (mut store, first) = (new_store(), Rev::new(2, 0));
+        let address = |view: &View| view.get(first).unwrap().expect("there").as_ptr().addr();
+        let mut views = Vec::new();
+        for main in 2..200 {
+            let record = vec![7; batch_bytes];
+            store.append(Rev::new(main, 0), false, |out| out.extend(record));
+            views.push(store.view());
+        }
+        assert!(views.iter().all(|view| view.tail.len() <= 64));
+        assert_eq!(address(&views[0]) == address(&store.view()), is_kept);
+    }
+}
+
+#[test]
 #[should_panic(expected = "revisions must only grow")]
 fn records_cannot_be_appended_backwards() {
     let mut store = new_store();
