@@ -329,7 +329,8 @@ fn log_notice(notice: &Notice) {
     }
 }
 
-pub(crate) fn run_log_writer(mut actor: LogWriter, mut disk: RealDisk, mailboxes: &Mailboxes) {
+pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &Mailboxes) {
+    let mut disk = disk.for_appends();
     let (mut mail, mut inputs) = (Vec::new(), Vec::new());
     loop {
         mailboxes.log.receive(&mut mail, None);

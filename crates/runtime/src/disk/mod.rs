@@ -9,6 +9,7 @@
 
 mod closer;
 mod pressure;
+mod segment;
 mod system;
 
 pub use closer::remove_large_file;
@@ -20,17 +21,15 @@ use bytes::{Bytes, BytesMut};
 use closer::ClosedLater;
 use rustix::fs::{Advice, fadvise};
 use rustix::io::{Errno, ReadWriteFlags};
+use segment::OpenSegment;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, IoSliceMut};
-use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use system::{
-    DIRECT_BYTES, create_dir, fill, ignore_missing, list, lock, read_past_cache, reserve,
-};
+use system::{create_dir, fill, ignore_missing, list, lock, read_past_cache, reserve};
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Scratch, Token,
 };
@@ -71,24 +70,10 @@ pub(crate) struct RealDisk {
     completions: Vec<Completion>,
     metrics: Arc<DiskMetrics>,
     sync: bool,
-    wal: Option<WalFile>,
+    segment: Option<OpenSegment>,
+    /// Whether each write to the WAL has only zeros behind it.
+    only_appends: bool,
 }
-
-/// The WAL segment that is being written.
-///
-/// Only a follower that lags and the next start read it again, so its synced pages are evicted from
-/// the page cache, which leaves more of it to files that are read.
-#[derive(Debug)]
-struct WalFile {
-    path: FilePath,
-    /// Offset behind the last write.
-    end: u64,
-    /// Offset up to which the page cache was told to evict the file.
-    evicted: u64,
-}
-
-/// Pages are evicted in batches of this size: one system call for many costs less.
-const EVICT_BYTES: u64 = 1024 * 1024;
 
 impl RealDisk {
     /// A disk over `roots`. Without `sync` nothing is made durable (`--unsafe-no-fsync`).
@@ -99,7 +84,17 @@ impl RealDisk {
             completions: Vec::new(),
             metrics,
             sync,
-            wal: None,
+            segment: None,
+            only_appends: false,
+        }
+    }
+
+    /// The same disk for a WAL that is repaired, so that it has only zeros behind each write.
+    pub(crate) fn for_appends(self) -> Self {
+        RealDisk {
+            segment: None,
+            only_appends: true,
+            ..self
         }
     }
 
@@ -126,17 +121,10 @@ impl RealDisk {
                 path,
                 reserve_bytes,
             } => self.create(path, reserve_bytes),
-            DiskOp::Write { path, offset, data } => {
-                if path.as_str().starts_with(WAL_DIR) {
-                    self.metrics.wal_bytes.add(data.len() as u64);
-                    self.wrote_wal(&path, offset, data.len() as u64);
-                    let begin = Instant::now();
-                    self.file(&path)?.write_all_at(&data, offset)?;
-                    self.metrics.wal_write.record(begin.elapsed());
-                    return Ok(());
-                }
-                self.file(&path)?.write_all_at(&data, offset)
+            DiskOp::Write { path, offset, data } if path.as_str().starts_with(WAL_DIR) => {
+                self.write_wal(&path, offset, &data)
             }
+            DiskOp::Write { path, offset, data } => self.file(&path)?.write_all_at(&data, offset),
             DiskOp::SetLen { path, len } => self.file(&path)?.set_len(len),
             DiskOp::SyncData { path } => self.sync_data(&path),
             DiskOp::SyncDir { path } => self.sync_dir(&path),
@@ -202,40 +190,33 @@ impl RealDisk {
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
         if path.as_str().starts_with(WAL_DIR) {
-            let took = begin.elapsed();
+            let (now, segment) = (Instant::now(), self.segment.as_mut());
+            let waited = segment.map(|segment| segment.synced(path, &self.open[path]));
+            let took = now - begin + waited.unwrap_or_default();
             self.metrics.wal_sync.record(took);
-            self.metrics.pressure.synced(begin, took);
-            self.evict_wal(path);
+            self.metrics.pressure.synced(now, took);
         } else if tenet_store::is_commit(path) {
             self.metrics.commit.record(begin.elapsed());
         }
         Ok(())
     }
 
-    fn wrote_wal(&mut self, path: &FilePath, offset: u64, len: u64) {
-        match &mut self.wal {
-            Some(wal) if wal.path == *path => wal.end = offset + len,
-            _ => {
-                self.wal = Some(WalFile {
-                    path: path.clone(),
-                    end: offset + len,
-                    evicted: 0,
-                });
+    fn write_wal(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.file(path)?;
+        let segment = match self.segment.take() {
+            Some(segment) if segment.is_continued_by(path, offset) => segment,
+            _ if self.only_appends && self.sync => {
+                OpenSegment::direct(path.clone(), &self.roots.locate(path), offset)?
             }
-        }
-    }
-
-    /// Evicts the synced part of the WAL from the page cache. An error is harmless.
-    fn evict_wal(&mut self, path: &FilePath) {
-        let (Some(wal), Some(file)) = (&mut self.wal, self.open.get(path)) else {
-            return;
+            _ => OpenSegment::cached(path.clone(), offset),
         };
-        let len = wal.end.saturating_sub(wal.evicted);
-        if wal.path == *path && len >= EVICT_BYTES {
-            let _ = fadvise(file, wal.evicted, NonZeroU64::new(len), Advice::DontNeed);
-            // A partial last page is not evicted, so the next batch includes it.
-            wal.evicted = wal.end / DIRECT_BYTES as u64 * DIRECT_BYTES as u64;
-        }
+        let took = self
+            .segment
+            .insert(segment)
+            .append(&self.open[path], data)?;
+        self.metrics.wal_bytes.add(data.len() as u64);
+        self.metrics.wal_write.record(took);
+        Ok(())
     }
 
     fn sync_dir(&mut self, path: &FilePath) -> io::Result<()> {
@@ -599,35 +580,29 @@ mod tests {
     }
 
     #[test]
-    fn a_wal_that_was_evicted_is_read_back_from_the_medium() {
+    fn a_repair_of_the_wal_keeps_what_follows_and_appends_go_on_behind_it() {
         let dir = tempfile::tempdir().unwrap();
         let mut disk = disk(dir.path());
         let path = FilePath::new(WAL_DIR).join("0.wal");
+        let write = |offset, data: &'static str| DiskOp::Write {
+            path: path.clone(),
+            offset,
+            data: data.into(),
+        };
         let create = DiskOp::Create {
             path: path.clone(),
-            reserve_bytes: 0,
+            reserve_bytes: 8_192,
         };
-        disk.run(vec![
-            DiskOp::CreateDir {
-                path: path.parent(),
-            },
-            create,
-        ])
-        .unwrap();
-        let batch = Bytes::from(vec![7; EVICT_BYTES as usize / 2 + 100]);
-        for at in 0..4 {
-            let write = DiskOp::Write {
-                path: path.clone(),
-                offset: at * batch.len() as u64,
-                data: batch.clone(),
-            };
-            disk.run(vec![write, DiskOp::SyncData { path: path.clone() }])
-                .unwrap();
-        }
-        let wal = disk.wal.as_ref().unwrap();
-        assert!(wal.evicted <= wal.end && wal.end - wal.evicted < DIRECT_BYTES as u64);
-        let all = disk.read_at(&path, 0, 4 * batch.len()).unwrap();
-        assert!(all.len() == 4 * batch.len() && all.iter().all(|byte| *byte == 7));
+        let wal_dir = DiskOp::CreateDir {
+            path: path.parent(),
+        };
+        let repair = [write(0, "abcd"), write(1, "B"), write(2, "C")];
+        disk.run([wal_dir, create].into_iter().chain(repair).collect())
+            .unwrap();
+        let mut disk = disk.for_appends();
+        disk.run(vec![write(4, "ef"), write(6, "g")]).unwrap();
+        assert_eq!(disk.read_at(&path, 0, 9).unwrap(), "aBCdefg\0\0");
+        assert_eq!(disk.len(&path).unwrap(), Some(8_192));
     }
 
     /// Reserves more than any file may have: reserving all free space would take it from every

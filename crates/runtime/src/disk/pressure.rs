@@ -17,10 +17,10 @@ const MEMORY: Duration = Duration::from_secs(1);
 pub(crate) struct LogPressure(Mutex<Option<Instant>>);
 
 impl LogPressure {
-    /// Notes a sync of the WAL.
-    pub(crate) fn synced(&self, began: Instant, took: Duration) {
+    /// Notes a sync of the WAL that has ended `now`.
+    pub(crate) fn synced(&self, now: Instant, took: Duration) {
         if took >= Duration::from_millis(WAL_SYNC_SLOW_MS) {
-            *self.0.lock() = Some(began + took);
+            *self.0.lock() = Some(now);
         }
     }
 
@@ -57,9 +57,24 @@ mod tests {
         let rest = |began, now| pressure.rest(start + ms(began), start + ms(now));
         pressure.synced(start, ms(WAL_SYNC_SLOW_MS - 1));
         assert_eq!(rest(100, 120), Duration::ZERO);
-        pressure.synced(start, ms(100));
+        pressure.synced(start + ms(100), ms(100));
         assert_eq!(rest(100, 120), ms(20) * BACKGROUND_REST_STEPS);
         assert_eq!(rest(0, 1_000), ms(BACKGROUND_REST_MS_MAX));
         assert_eq!(rest(1_100, 1_120), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_paced_iterator_rests_between_its_items() {
+        let (pressure, step) = (LogPressure::default(), Duration::from_millis(5));
+        let far_ahead = Instant::now() + Duration::from_secs(3_600);
+        pressure.synced(far_ahead, Duration::from_millis(WAL_SYNC_SLOW_MS));
+        let steps = (0..2).map(|_| {
+            let began = Instant::now();
+            std::thread::sleep(step);
+            began
+        });
+        let began = Vec::from_iter(pressure.paced(steps));
+        // A sleep is never shorter than it was asked to be.
+        assert!(began[1] - began[0] >= step * (1 + BACKGROUND_REST_STEPS));
     }
 }

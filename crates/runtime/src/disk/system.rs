@@ -91,19 +91,21 @@ pub(super) fn lock(file: &File) -> io::Result<()> {
     }
 }
 
-/// Alignment of offsets, lengths and buffers of direct reads.
+/// Alignment of offsets, lengths and buffers of direct reads and writes.
 pub(super) const DIRECT_BYTES: usize = 4096;
+
+/// Opens a file with `O_DIRECT`. `None` if the file system cannot.
+pub(super) fn open_direct(options: &mut OpenOptions, path: &Path) -> io::Result<Option<File>> {
+    match options.custom_flags(nix::libc::O_DIRECT).open(path) {
+        Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(None),
+        opened => opened.map(Some),
+    }
+}
 
 /// Reads with `O_DIRECT`, which bypasses the page cache. `None` if the file system cannot.
 pub(super) fn read_past_cache(path: &Path, offset: u64, len: usize) -> io::Result<Option<Bytes>> {
-    let direct = OpenOptions::new()
-        .read(true)
-        .custom_flags(nix::libc::O_DIRECT)
-        .open(path);
-    let file = match direct {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::InvalidInput => return Ok(None),
-        Err(error) => return Err(error),
+    let Some(file) = open_direct(OpenOptions::new().read(true), path)? else {
+        return Ok(None);
     };
     let rest = file.metadata()?.len().saturating_sub(offset);
     let len = len.min(usize::try_from(rest).unwrap_or(usize::MAX));
