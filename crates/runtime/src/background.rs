@@ -2,6 +2,7 @@
 
 use nix::unistd::gettid;
 use rustix::process::{Pid, setpriority_process};
+use tenet_proto::ApiError;
 use tokio::runtime::Handle;
 
 /// Their niceness. Under contention such a thread gets about a third of a normal thread's CPU share.
@@ -17,8 +18,11 @@ pub(crate) fn lower_priority() {
 }
 
 /// Runs `work` on a new thread within the current runtime, whose own threads could not get their
-/// priority back. If no thread can be started, `work` is dropped.
-pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) {
+/// priority back.
+///
+/// # Errors
+/// If no thread can be started.
+pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), ApiError> {
     let runtime = Handle::current();
     let thread = std::thread::Builder::new().name(name.to_owned());
     let spawned = thread.spawn(move || {
@@ -26,7 +30,8 @@ pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) {
         lower_priority();
         work();
     });
-    if let Err(error) = spawned {
+    spawned.map(drop).map_err(|error| {
         tracing::error!(thread = name, %error, "failed to start a thread");
-    }
+        ApiError::Stopped
+    })
 }

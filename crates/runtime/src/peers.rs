@@ -289,7 +289,7 @@ impl Node {
                 Ok(file) => send_all(disk.pressure.paced(file), &sender),
                 Err(error) => drop(sender.blocking_send(Err(error.to_string()))),
             },
-        });
+        })?;
         Ok(OutgoingSnapshot { snapshot, pieces })
     }
 

@@ -84,7 +84,7 @@ impl Node {
                     let _ = sender.blocking_send(Err(error.to_string()));
                 }
             }
-        });
+        })?;
         Ok(SnapshotStream {
             pieces,
             piece: Bytes::new(),
