@@ -88,8 +88,12 @@ impl StoreThread<'_> {
         let rate = self.progress.rewrite_bytes_per_second().max(1);
         let due_ms = self.keeper.rewritten_bytes().saturating_mul(1_000) / rate;
         let ahead = Duration::from_millis(due_ms).saturating_sub(begin.elapsed());
+        // While space is low, writes wait for what the rewrite frees.
+        let rest = match self.progress.is_space_low() {
+            true => Duration::ZERO,
+            false => self.metrics.disk.pressure.rest(step, Instant::now()),
+        };
         // Bounded, since the rate may change and other jobs wait for this thread.
-        let rest = self.metrics.disk.pressure.rest(step, Instant::now());
         std::thread::sleep(ahead.min(THROTTLE_MAX).max(rest));
     }
 
