@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 const LEFT: usize = 0;
 const RIGHT: usize = 1;
+/// The bytes of a [`head`].
+pub(super) const HEAD_BYTES: usize = size_of::<u64>();
 
 /// The ranges, in the order of insertion, linked to a tree by their indexes.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,6 +28,8 @@ pub(crate) struct KeyRanges {
 struct Node {
     begin: Arc<[u8]>,
     end: Arc<[u8]>,
+    /// The heads of `begin` and `end`, which decide most comparisons.
+    heads: (u64, u64),
     /// The highest end in the subtree of this node.
     end_max: Arc<[u8]>,
     red: bool,
@@ -69,6 +73,7 @@ impl KeyRanges {
         let new = self.nodes.len();
         self.nodes.push(Node {
             end_max: end.clone(),
+            heads: (place_head(&begin), place_head(&end)),
             begin,
             end,
             red: true,
@@ -89,15 +94,17 @@ impl KeyRanges {
     }
 
     fn cover_key(&self, key: Place) -> bool {
-        let mut next = self.get(self.root);
+        let (mut next, head) = (self.get(self.root), place_head(key.1));
         while let Some(node) = next {
-            if !is_before(key, &node.begin) && is_before(key, &node.end) {
+            let (begin, end) = node.heads;
+            let is_below = |own: u64, bound| head < own || (head == own && key < place(bound));
+            if !is_below(begin, &node.begin) && is_below(end, &node.end) {
                 return true;
             }
             let [left, right] = node.children;
             next = self
                 .get(left)
-                .filter(|left| is_before(key, &left.end_max))
+                .filter(|left| key < place(&left.end_max))
                 .or_else(|| self.get(right));
         }
         false
@@ -249,15 +256,22 @@ fn place(key: &[u8]) -> Place<'_> {
     (key.is_empty(), key)
 }
 
-/// `key < place(bound)`. Prefixes are short and mostly differ early, so their first bytes are compared
-/// without a call.
+/// The first bytes as a number with the same order; missing bytes count as zero.
 #[inline]
-fn is_before(key: Place, bound: &[u8]) -> bool {
-    let mut first = key.1.iter().zip(bound).take(8);
-    match first.find(|(own, other)| own != other) {
-        Some((own, other)) => own < other,
-        None => key < place(bound),
-    }
+pub(super) fn head(bytes: &[u8]) -> u64 {
+    let short = || {
+        let shifted = bytes.iter().zip((0..HEAD_BYTES).rev());
+        shifted.fold(0, |head, (byte, at)| head | u64::from(*byte) << (8 * at))
+    };
+    bytes
+        .first_chunk()
+        .map_or_else(short, |first| u64::from_be_bytes(*first))
+}
+
+/// The head of a key in the order of places.
+#[inline]
+fn place_head(key: &[u8]) -> u64 {
+    if key.is_empty() { u64::MAX } else { head(key) }
 }
 
 /// Extends what is joined by the next range. Returns false if there is a gap between them.

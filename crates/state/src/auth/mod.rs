@@ -20,7 +20,7 @@ pub use rights::{Access, Authorized, Requester};
 use crate::applied::{Fatal, Response};
 use crate::base64;
 use bytes::Bytes;
-use rights::Rights;
+use rights::{Rights, RightsByUser};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub struct Auth {
     users: BTreeMap<String, User>,
     roles: BTreeMap<String, Role>,
     /// Derived from `users` and `roles`.
-    rights: BTreeMap<String, Rights>,
+    rights: RightsByUser,
 }
 
 impl fmt::Debug for Auth {
@@ -75,7 +75,7 @@ impl Auth {
             revision: 1,
             users: BTreeMap::new(),
             roles: BTreeMap::new(),
-            rights: BTreeMap::new(),
+            rights: RightsByUser::default(),
         }
     }
 

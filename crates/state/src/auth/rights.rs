@@ -3,8 +3,9 @@
 //! Nothing is checked while authentication is disabled. The same checks run on the applier, with the
 //! user in the header of the entry, and on the callers' threads, on a published view.
 
-use super::key_ranges::KeyRanges;
+use super::key_ranges::{HEAD_BYTES, KeyRanges, head};
 use super::{Auth, ROOT};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use tenet_proto::ApiError;
 use tenet_proto::authpb::permission::Type;
@@ -84,6 +85,43 @@ impl Rights {
     }
 }
 
+/// The rights of all users, sorted by the first bytes of their names as a number, then by length and text. Every
+/// request searches it, and numbers are compared without a call or a second load.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct RightsByUser(Vec<(u64, String, Rights)>);
+
+impl RightsByUser {
+    #[inline]
+    fn place(&self, name: &str) -> Result<usize, usize> {
+        let wanted = head(name.as_bytes());
+        self.0.binary_search_by(|(head, own, _)| {
+            let by_head = head.cmp(&wanted).then(own.len().cmp(&name.len()));
+            by_head.then_with(|| match name.len() {
+                ..=HEAD_BYTES => Ordering::Equal,
+                _ => own.as_str().cmp(name),
+            })
+        })
+    }
+
+    #[inline]
+    fn get(&self, name: &str) -> Option<&Rights> {
+        Some(&self.0[self.place(name).ok()?].2)
+    }
+
+    pub(super) fn insert(&mut self, name: String, rights: Rights) {
+        match self.place(&name) {
+            Ok(at) => self.0[at].2 = rights,
+            Err(at) => self.0.insert(at, (head(name.as_bytes()), name, rights)),
+        }
+    }
+
+    pub(super) fn remove(&mut self, name: &str) {
+        if let Ok(at) = self.place(name) {
+            self.0.remove(at);
+        }
+    }
+}
+
 impl Auth {
     /// Checks the right to read or write a key or a range.
     ///
@@ -157,5 +195,42 @@ impl Auth {
             return Err(ApiError::UserEmpty);
         }
         Ok(Authorized(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_that_begin_alike_have_their_own_rights() {
+        let names = [
+            "",
+            "a",
+            "a\0",
+            "abcdefgh",
+            "abcdefgh\0",
+            "abcdefghi",
+            "abcdefghj",
+        ];
+        for root in names {
+            let mut all = RightsByUser::default();
+            for name in names {
+                assert!(all.get(name).is_none(), "{name:?}");
+                let rights = Rights {
+                    is_root: name == root,
+                    ..Rights::default()
+                };
+                all.insert(name.to_owned(), rights);
+            }
+            for name in names {
+                assert_eq!(
+                    all.get(name).map(|rights| rights.is_root),
+                    Some(name == root)
+                );
+                all.remove(name);
+                assert!(all.get(name).is_none(), "{name:?}");
+            }
+        }
     }
 }
