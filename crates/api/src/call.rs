@@ -6,6 +6,7 @@ use crate::{Method, Steps, Token};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::fmt;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
@@ -36,6 +37,9 @@ pub enum Credentials {
     Connection,
     /// By a token, which takes precedence over the certificate.
     Token(Arc<Token>),
+    /// By the first token of its connection. Most connections never have another, and their calls need
+    /// no reference to it.
+    FirstToken,
     /// The server itself makes the call, and has all rights.
     Server,
 }
@@ -84,6 +88,17 @@ impl Call {
         }
     }
 
+    /// The token of the caller, if it sent one.
+    #[inline]
+    #[must_use]
+    pub fn token(&self) -> Option<&Token> {
+        match &self.credentials {
+            Credentials::Token(token) => Some(token),
+            Credentials::FirstToken => self.caller.first_token.get(),
+            Credentials::Connection | Credentials::Server => None,
+        }
+    }
+
     /// Creates a call that a part of the server makes for the client of this one.
     #[must_use]
     pub fn derived(&self, origin: Origin, method: Method) -> Call {
@@ -106,10 +121,13 @@ pub struct Caller {
     pub is_local: bool,
     /// The API version of the first call, cached because later calls usually have the same.
     version: OnceLock<KnownVersion>,
-    /// The token of the last call that had one.
+    first_token: OnceLock<Token>,
+    /// The token of the last call that had another one.
     token: Mutex<Option<Arc<Token>>>,
     /// The calls since the last one that was looked at for the statistics of activity.
     pub(crate) passed_over: PassedOver,
+    /// Which of its next calls is traced; zero if that is not drawn yet.
+    pub(crate) until_traced: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -128,8 +146,10 @@ impl Caller {
             common_name,
             is_local,
             version: OnceLock::new(),
+            first_token: OnceLock::new(),
             token: Mutex::default(),
             passed_over: PassedOver::default(),
+            until_traced: AtomicU64::new(0),
         }
     }
 
@@ -138,6 +158,17 @@ impl Caller {
     #[must_use]
     pub fn is_near_or_certified(&self) -> bool {
         self.is_local || self.common_name.is_some()
+    }
+
+    /// The credentials of a call with this token.
+    #[inline]
+    #[must_use]
+    pub fn credentials(&self, text: &[u8]) -> Credentials {
+        let new = || Token::new(Bytes::copy_from_slice(text));
+        match self.first_token.get_or_init(new).text() == text {
+            true => Credentials::FirstToken,
+            false => Credentials::Token(self.token(text)),
+        }
     }
 
     /// The token with this text: that of the last call, if it had the same.
@@ -247,6 +278,20 @@ mod tests {
         }
         let later = format!("01{}-more", &valid[2..]);
         assert!(TraceContext::parse(later.as_bytes()).is_some());
+    }
+
+    #[test]
+    fn each_call_of_a_connection_has_the_token_that_it_sent() {
+        let plain = Call::of_server(Method::KvPut, Origin::Client);
+        let sent = ["first.1", "second.2", "first.1", "", "first.10", "second.2"];
+        let calls = sent.map(|text| Call {
+            credentials: plain.caller.credentials(text.as_bytes()),
+            ..plain.clone()
+        });
+        for (call, text) in calls.iter().zip(sent) {
+            assert_eq!(call.token().expect("one was sent").text(), text);
+        }
+        assert!(plain.token().is_none());
     }
 
     #[test]

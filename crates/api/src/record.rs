@@ -10,6 +10,7 @@ use crate::activity::Activity;
 use crate::audit::{Audit, Audited, revision_of};
 use crate::metrics::{CallMetrics, MethodCounters};
 use crate::slow::{Described, SlowLog};
+use crate::trace::is_traced;
 use crate::{Backend, Call, Kind, Method, StepTimes, TracedCall, Tracer};
 use bytes::Bytes;
 use prost::Message;
@@ -112,7 +113,7 @@ impl<'a> Record<'a> {
         if self
             .observers
             .tracer
-            .is_some_and(|tracer| tracer.samples(call.trace.as_deref()))
+            .is_some_and(|tracer| is_traced(call, tracer))
         {
             self.traced = Some(Box::new(call.clone()));
         }

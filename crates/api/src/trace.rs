@@ -1,9 +1,10 @@
 //! The interface to distributed tracing, and what is known of a call there.
 
 use crate::method::{decode_again as of, only_ranges};
-use crate::{Call, Method, StepTimes, TraceContext};
+use crate::{Call, Method, StepTimes};
 use bytes::Bytes;
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tenet_base::limits::TRACED_KEY_BYTES_MAX;
 use tenet_cli::log::Field;
@@ -42,11 +43,28 @@ impl TracedCall {
 
 /// Records calls as spans of a trace.
 pub trait Tracer: fmt::Debug + Send + Sync {
-    /// Whether a call is traced. `parent` is the client's trace, if it sent one.
-    fn samples(&self, parent: Option<&TraceContext>) -> bool;
+    /// Draws which of the next calls is traced, of those whose client has not decided: 1 for the first.
+    fn draw_next(&self) -> u64;
 
     /// Records a traced call that has ended now. It must not block.
     fn ended(&self, call: TracedCall);
+}
+
+/// Whether a call is traced. A client's decision holds. Other calls are counted down on their connection,
+/// so that the tracer is asked only once for each that is traced.
+#[inline]
+pub(crate) fn is_traced(call: &Call, tracer: &dyn Tracer) -> bool {
+    if let Some(parent) = &call.trace {
+        return parent.is_sampled;
+    }
+    // Calls of one connection seldom run on two threads at once, and a lost count does no harm.
+    let until_traced = &call.caller.until_traced;
+    let left = match until_traced.load(Ordering::Relaxed) {
+        0 => tracer.draw_next().max(1),
+        left => left,
+    };
+    until_traced.store(left - 1, Ordering::Relaxed);
+    left == 1
 }
 
 /// etcd's name and attributes for what a call does. It has none for some methods.
@@ -127,4 +145,39 @@ fn txn(request: &pb::TxnRequest) -> Vec<(&'static str, Field)> {
 fn text(name: &'static str, value: &[u8]) -> (&'static str, Field) {
     let value = &value[..value.len().min(TRACED_KEY_BYTES_MAX)];
     (name, String::from_utf8_lossy(value).into_owned().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Origin, TraceContext};
+
+    #[derive(Debug)]
+    struct EveryThird;
+
+    impl Tracer for EveryThird {
+        fn draw_next(&self) -> u64 {
+            3
+        }
+
+        fn ended(&self, _: TracedCall) {}
+    }
+
+    #[test]
+    fn the_client_decides_and_other_calls_are_counted() {
+        let undecided = Call::of_server(Method::KvPut, Origin::Client);
+        let decided = |is_sampled| Call {
+            trace: Some(Box::new(TraceContext {
+                trace_id: 1,
+                parent_id: 2,
+                is_sampled,
+            })),
+            ..undecided.clone()
+        };
+        for number in 1..=7 {
+            assert_eq!(is_traced(&undecided, &EveryThird), number % 3 == 0);
+            assert!(is_traced(&decided(true), &EveryThird));
+            assert!(!is_traced(&decided(false), &EveryThird));
+        }
+    }
 }

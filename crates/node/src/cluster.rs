@@ -3,7 +3,7 @@
 use crate::LocalMember;
 use futures_util::TryFutureExt as _;
 use std::time::{SystemTime, UNIX_EPOCH};
-use tenet_api::{Answer, Call, ClusterService, Credentials, Status};
+use tenet_api::{Answer, Call, ClusterService, Status};
 use tenet_cli::value::parse_urls;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb as pb;
@@ -52,10 +52,8 @@ impl ClusterService for LocalMember {
         call: &Call,
         request: pb::MemberPromoteRequest,
     ) -> impl Answer<pb::MemberPromoteResponse> {
-        let token = match &call.credentials {
-            Credentials::Token(token) => String::from_utf8(token.text().to_vec()).ok(),
-            Credentials::Connection | Credentials::Server => None,
-        };
+        let token = call.token().map(|token| token.text().to_vec());
+        let token = token.and_then(|token| String::from_utf8(token).ok());
         self.node
             .member_promote(request, token)
             .map_err(Status::from)

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
-use tenet_api::{Call, Credentials, Status};
+use tenet_api::{Call, Status, Token};
 use tenet_base::limits;
 use tenet_client::Client;
 use tenet_proto::ApiError;
@@ -60,8 +60,5 @@ impl Callers {
 
 /// The token of a call, if it has one.
 pub(crate) fn token(call: &Call) -> Option<&Bytes> {
-    match &call.credentials {
-        Credentials::Token(token) => Some(token.text()),
-        Credentials::Connection | Credentials::Server => None,
-    }
+    call.token().map(Token::text)
 }

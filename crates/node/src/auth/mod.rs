@@ -109,12 +109,12 @@ impl LocalMember {
     /// The user that makes a call. While authentication is disabled nobody asks for it.
     #[inline]
     pub(crate) fn user_of<'a>(&self, call: &'a Call) -> Cow<'a, AuthInfo> {
-        Cow::Owned(match &call.credentials {
+        Cow::Owned(match (&call.credentials, call.token()) {
             // Authentication may be enabled while the call waits, and nobody would repeat it.
-            Credentials::Server => AuthInfo::Member,
+            (Credentials::Server, _) => AuthInfo::Member,
             _ if !self.node.auth_is_enabled() => AuthInfo::None,
-            Credentials::Token(token) => return self.auth.user_of_token(&self.node, token),
-            Credentials::Connection => match &call.caller.common_name {
+            (_, Some(token)) => return self.auth.user_of_token(&self.node, token),
+            (_, None) => match &call.caller.common_name {
                 Some(name) if self.auth.by_certificate => AuthInfo::User(name.as_str().into()),
                 _ => AuthInfo::None,
             },
@@ -125,7 +125,7 @@ impl LocalMember {
     /// signature.
     #[inline]
     pub(crate) async fn await_token(&self, call: &Call) {
-        let Credentials::Token(token) = &call.credentials else {
+        let Some(token) = call.token() else {
             return;
         };
         match &self.auth.tokens {

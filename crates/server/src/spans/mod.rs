@@ -1,7 +1,7 @@
 //! Sends spans of calls to an OpenTelemetry collector, with etcd's names and attributes.
 //!
 //! Whether a call is traced is decided before anything is created for it: a client's decision
-//! holds, other calls are drawn at random. So a call that is not traced costs a random number.
+//! holds, other calls are drawn at random. So a call that is not traced costs a count.
 
 mod collector;
 mod otlp;
@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use tenet_api::{StepTimes, TraceContext, TracedCall, Tracer, code_name};
+use tenet_api::{StepTimes, TracedCall, Tracer, code_name};
 use tenet_base::Rng as _;
 use tenet_base::world::SplitMix64;
 
@@ -47,11 +47,15 @@ impl Spans {
 }
 
 impl Tracer for Spans {
-    fn samples(&self, parent: Option<&TraceContext>) -> bool {
-        match parent {
-            Some(parent) => parent.is_sampled,
-            None => self.rate > 0 && draw(MILLION) < self.rate,
+    /// Geometrically distributed, as if each call were drawn by itself.
+    fn draw_next(&self) -> u64 {
+        const STEPS: u64 = 1 << f64::MANTISSA_DIGITS;
+        if self.rate == 0 {
+            return u64::MAX;
         }
+        let uniform = (1 + draw(STEPS)) as f64 / STEPS as f64;
+        let untraced = 1.0 - self.rate.min(MILLION) as f64 / MILLION as f64;
+        1 + (uniform.ln() / untraced.ln()) as u64
     }
 
     fn ended(&self, traced: TracedCall) {
@@ -162,21 +166,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_client_decides_and_others_are_drawn() {
-        let spans = |rate| Spans::open(&settings(rate)).expect("a valid address");
-        let parent = |is_sampled| TraceContext {
-            trace_id: 1,
-            parent_id: 2,
-            is_sampled,
+    async fn calls_are_drawn_at_the_rate() {
+        let draws = |rate| {
+            let spans = Spans::open(&settings(rate)).expect("a valid address");
+            Vec::from_iter((0..10_000).map(|_| spans.draw_next()))
         };
-        let count = |spans: &Spans| (0..10_000).filter(|_| spans.samples(None)).count();
-        let none = spans(0);
-        assert!(none.samples(Some(&parent(true))));
-        assert_eq!(count(&none), 0);
-        let all = spans(MILLION);
-        assert!(!all.samples(Some(&parent(false))));
-        assert_eq!(count(&all), 10_000);
-        let tenth = count(&spans(MILLION / 10));
-        assert!((700..1_300).contains(&tenth), "{tenth}");
+        assert!(draws(0).iter().all(|next| *next == u64::MAX));
+        assert!(draws(MILLION).iter().all(|next| *next == 1));
+        let tenth = draws(MILLION / 10);
+        let calls: u64 = tenth.iter().sum();
+        assert!((93_000..107_000).contains(&calls), "{calls}");
+        // So the first call of a new connection is as likely as any other.
+        let first = tenth.iter().filter(|next| **next == 1).count();
+        assert!((700..1_300).contains(&first), "{first}");
     }
 }

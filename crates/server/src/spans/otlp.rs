@@ -5,9 +5,7 @@
 
 use std::time::Duration;
 
-use prost::encoding::{
-    WireType, encode_key, encode_varint, encoded_len_varint, fixed32, fixed64, int64,
-};
+use prost::encoding::{WireType, encode_varint, encoded_len_varint};
 use tenet_cli::log::Field;
 
 const KIND_INTERNAL: i64 = 1;
@@ -47,17 +45,18 @@ impl Span {
                 bytes(4, &parent.to_be_bytes(), out);
             }
             bytes(5, self.name.as_bytes(), out);
-            int64::encode(6, &kind, out);
-            fixed64::encode(7, &(self.start.as_nanos() as u64), out);
-            fixed64::encode(8, &((self.start + self.took).as_nanos() as u64), out);
+            number(6, kind, out);
+            time(7, self.start, out);
+            time(8, self.start + self.took, out);
             attributes(&mut Attributes { field: 9, out });
             if let Some(error) = self.error {
                 message(15, out, |out| {
                     bytes(2, error.as_bytes(), out);
-                    int64::encode(3, &STATUS_ERROR, out);
+                    number(3, STATUS_ERROR, out);
                 });
             }
-            fixed32::encode(16, &flags, out);
+            key(16, WireType::ThirtyTwoBit, out);
+            out.extend_from_slice(&flags.to_le_bytes());
         });
     }
 }
@@ -73,14 +72,14 @@ impl Attributes<'_> {
         self.pair(name, |out| bytes(1, text.as_bytes(), out));
     }
 
-    pub(super) fn number(&mut self, name: &str, number: i64) {
-        self.pair(name, |out| int64::encode(3, &number, out));
+    pub(super) fn number(&mut self, name: &str, value: i64) {
+        self.pair(name, |out| number(3, value, out));
     }
 
     pub(super) fn add(&mut self, name: &str, value: &Field) {
         match value {
             Field::Text(text) => self.text(name, text),
-            Field::Bool(flag) => self.pair(name, |out| prost::encoding::bool::encode(2, flag, out)),
+            Field::Bool(flag) => self.pair(name, |out| number(2, (*flag).into(), out)),
             Field::Int(number) => self.number(name, *number),
             Field::Uint(number) => self.number(name, i64::try_from(*number).unwrap_or(i64::MAX)),
             Field::List(texts) => self.text(name, &texts.join(",")),
@@ -130,24 +129,53 @@ impl Export {
     }
 }
 
+/// Nearly all have one byte, for which the library's function takes several times as long.
+#[inline]
+fn varint(value: u64, out: &mut Vec<u8>) {
+    match value {
+        ..0x80 => out.push(value as u8),
+        _ => encode_varint(value, out),
+    }
+}
+
+#[inline]
+fn key(field: u32, kind: WireType, out: &mut Vec<u8>) {
+    varint(u64::from(field) << 3 | kind as u64, out);
+}
+
+#[inline]
+fn number(field: u32, value: i64, out: &mut Vec<u8>) {
+    key(field, WireType::Varint, out);
+    varint(value as u64, out);
+}
+
+#[inline]
+fn time(field: u32, since_epoch: Duration, out: &mut Vec<u8>) {
+    key(field, WireType::SixtyFourBit, out);
+    out.extend_from_slice(&(since_epoch.as_nanos() as u64).to_le_bytes());
+}
+
+#[inline]
 fn bytes(field: u32, value: &[u8], out: &mut Vec<u8>) {
-    encode_key(field, WireType::LengthDelimited, out);
-    encode_varint(value.len() as u64, out);
+    key(field, WireType::LengthDelimited, out);
+    varint(value.len() as u64, out);
     out.extend_from_slice(value);
 }
 
 /// Appends a nested message. Its length is known last; most have one byte for it.
 fn message(field: u32, out: &mut Vec<u8>, content: impl FnOnce(&mut Vec<u8>)) {
-    encode_key(field, WireType::LengthDelimited, out);
+    key(field, WireType::LengthDelimited, out);
     let place = out.len();
     out.push(0);
     content(out);
     let len = out.len() - place - 1;
     let len_bytes = encoded_len_varint(len as u64);
-    if len_bytes > 1 {
-        out.resize(place + len_bytes + len, 0);
-        out.copy_within(place + 1..place + 1 + len, place + len_bytes);
+    if len_bytes == 1 {
+        out[place] = len as u8;
+        return;
     }
+    out.resize(place + len_bytes + len, 0);
+    out.copy_within(place + 1..place + 1 + len, place + len_bytes);
     encode_varint(len as u64, &mut &mut out[place..]);
 }
 

@@ -65,9 +65,7 @@ impl<'a> Metadata<'a> {
             requires_leader: self.leader == Some(b"true"),
             api_version: self.api_version.map(Box::from),
             trace: self.trace.and_then(TraceContext::parse).map(Box::new),
-            credentials: token.map_or(Credentials::Connection, |token| {
-                Credentials::Token(caller.token(token))
-            }),
+            credentials: token.map_or(Credentials::Connection, |token| caller.credentials(token)),
         }
     }
 }

@@ -105,7 +105,10 @@ mod tests {
             ("authorization", "Bearer secret"),
         ];
         let head = head(&headers).expect("valid");
-        let metadata = head.metadata().parse(&Caller::default());
+        let caller = Caller::default();
+        // Only a later token is in the credentials.
+        let _ = caller.credentials(b"first");
+        let metadata = head.metadata().parse(&caller);
         assert!(metadata.requires_leader && metadata.api_version.is_none());
         let credentials = metadata.credentials;
         assert!(matches!(credentials, Credentials::Token(token) if token.text() == "secret"));
