@@ -319,7 +319,8 @@ impl Session {
         self.client_of(self.config_at(endpoint))
     }
 
-    fn config_at(&self, endpoint: &str) -> Config {
+    /// The settings for one endpoint alone.
+    pub(crate) fn config_at(&self, endpoint: &str) -> Config {
         Config {
             endpoints: vec![endpoint.to_owned()],
             ..self.config.clone()

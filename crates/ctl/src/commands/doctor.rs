@@ -89,9 +89,8 @@ fn endpoint_pages(session: &Session) -> Vec<(String, Metrics)> {
     let mut pages = Vec::new();
     for endpoint in &session.config.endpoints {
         let config = Config {
-            endpoints: vec![endpoint.clone()],
             credentials: None,
-            ..session.config.clone()
+            ..session.config_at(endpoint)
         };
         let page = Client::new(config)
             .map_err(|error| error.to_string())
