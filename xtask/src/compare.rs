@@ -13,6 +13,7 @@ mod others;
 mod render;
 mod scenario;
 mod server;
+mod slow_disk;
 mod stalls;
 mod store;
 mod threads;
@@ -41,7 +42,7 @@ usage: cargo xtask compare [options]
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
                   cluster-leases, store, short, big-reads, many, stalls, users, json, costs,
-                  threads or others; store, short, many and stalls need root, for memory cgroups
+                  threads or others; store, short, many, stalls and threads need root, for cgroups
                   and cold files, stalls 40 GB of disk, and others Go and Maven
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in the groups store, short, big-reads, many, stalls and threads

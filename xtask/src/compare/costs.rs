@@ -2,7 +2,9 @@
 //!
 //! The speed of a shared machine changes by a tenth within seconds, and these costs are hundredths.
 //! So a server with the feature and one without run at the same time on the same core, where both
-//! have the same changes. Two equal servers show what is left of the noise.
+//! have the same changes. The one that starts first may cost more, so each does once. Two equal servers show what is left of the noise.
+
+use serde_json::Value;
 
 use super::measure::{Bench, cpu_ratio};
 use super::scenario::Measured;
@@ -21,6 +23,8 @@ enum Feature {
 
 const PUT: &str = "put --val-size 256";
 const GET: &str = "range";
+/// The rate that both servers get, as a part of the highest.
+const EQUAL_RATE_PART: f64 = 0.8;
 
 const SCENARIOS: [(&str, Feature, &str); 7] = [
     ("cost of nothing, put", Feature::None, PUT),
@@ -47,31 +51,67 @@ pub(super) fn costs(
     bench: &Bench,
 ) -> Result<Vec<Measured>, Failure> {
     let collector = bench.floor().start(repo)?;
-    let time = if bench.quick { "1s" } else { "4s" };
     let mut measured = Vec::new();
     for (scenario, feature, call) in SCENARIOS {
-        let (with, user) = start(repo, plain, bench, feature, &collector)?;
-        let without = plain.start(repo)?;
-        let both = [(&with, user), (&without, "")];
-        let load = |(server, user), words: &str| {
-            let load = "--conns 8 --clients 1000 --key-space-size 10000";
-            bench.start(server, &format!("{words} {load} {user}"))
-        };
-        for one in both {
-            load(
-                one,
-                &format!("{PUT} --order sequential --total 10000 --warm-up 0s"),
-            )?
-            .report()?;
+        let mut pairs = Vec::new();
+        for with_first in [true, false] {
+            let without = (!with_first).then(|| plain.start(repo)).transpose()?;
+            let (with, user) = start(repo, plain, bench, feature, &collector)?;
+            let without = without.map_or_else(|| plain.start(repo), Ok)?;
+            let pair = Pair {
+                bench,
+                both: [(&with, user), (&without, "")],
+                with_first,
+            };
+            pair.run(&format!(
+                "{PUT} --order sequential --total 10000 --warm-up 0s"
+            ))?;
+            let time = if bench.quick { "500ms" } else { "2s" };
+            let words = format!("{call} --duration {time} --warm-up 400ms");
+            let fastest = pair.run(&words)?;
+            // With a token the load generator is slower, which makes the server's batches smaller.
+            let rate = EQUAL_RATE_PART * fastest[0]["throughput_per_s"].as_f64().unwrap_or(0.0);
+            let equal = (!user.is_empty()).then(|| pair.run(&format!("{words} --rate {rate:.0}")));
+            pairs.push((fastest, equal.transpose()?));
         }
-        let words = format!("{call} --duration {time} --warm-up 800ms");
-        let [with, without] = both.map(|one| load(one, &words));
-        let (mut report, without) = (with?.report()?, without?.report()?);
-        report["findings"]["cpu_added_percent"] =
-            (100.0 * (cpu_ratio(&report, &without) - 1.0)).into();
-        measured.push(Measured { scenario, report });
+        let (fastest, equal): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+        measured.push(added(scenario, &fastest));
+        if let Some(equal) = equal.into_iter().collect::<Option<Vec<_>>>() {
+            measured.push(added(format!("{scenario}, at equal rates").leak(), &equal));
+        }
     }
     Ok(measured)
+}
+
+/// The CPU time that a feature adds, from the reports with and without it: the geometric mean.
+fn added(scenario: &'static str, pairs: &[[Value; 2]]) -> Measured {
+    let ratios = pairs.iter().map(|[with, without]| cpu_ratio(with, without));
+    let ratio = ratios.product::<f64>().powf(1.0 / pairs.len() as f64);
+    let mut report = pairs[0][0].clone();
+    report["findings"]["cpu_added_percent"] = (100.0 * (ratio - 1.0)).into();
+    Measured { scenario, report }
+}
+
+/// A server with a feature and one without, each with the flags of its clients.
+struct Pair<'a> {
+    bench: &'a Bench,
+    both: [(&'a Server, &'a str); 2],
+    with_first: bool,
+}
+
+impl Pair<'_> {
+    /// Runs the same load on both at once.
+    fn run(&self, words: &str) -> Result<[Value; 2], Failure> {
+        let start = |at: usize| {
+            let (server, user) = self.both[at];
+            let load = "--conns 8 --clients 1000 --key-space-size 10000";
+            self.bench.start(server, &format!("{words} {load} {user}"))
+        };
+        let without = (!self.with_first).then(|| start(1)).transpose()?;
+        let with = start(0)?;
+        let without = without.map_or_else(|| start(1), Ok)?;
+        Ok([with.report()?, without.report()?])
+    }
 }
 
 /// Starts a server with a feature. Returns it with the flags that its clients need.

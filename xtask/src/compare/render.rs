@@ -224,7 +224,8 @@ fn section(raw: &Value) -> String {
 
 const COSTS: &str = "\
 A server with the feature and one without run at the same time on one core, each with 8 connections x 1,000 clients over 10,000 keys, so that both have the same changes in the speed of the machine.
-The first rows compare two equal servers.
+In each round each of them starts first once. The first rows compare two equal servers.
+Both load generators share the other core and run as fast as they can. The one that sends a token is slower, so its server works in smaller batches; \"at equal rates\" both send 80 % of what it reached.
 
 | scenario | more server CPU per operation, %: mean ± standard error | median |
 |---|---|---|
@@ -245,12 +246,13 @@ fn costs_table(raw: &Value) -> String {
 }
 
 const BY_THREAD: &str = "\
-CPU time of each thread of one member in us per operation, from `/proc/PID/task/*/schedstat`, with random keys; a batch has at most one request of each client.
+CPU time of each thread of one member in us per operation, from `/proc/PID/task/*/schedstat`, with random keys.
+`batch` is the mean number of writes in a sync of the WAL. It depends on how long a sync takes, so full batches need a slow disk: a cgroup allows 100 writes a second there.
 More cores help the workers. Each other thread works alone, so the slowest of them sets the ceiling, in thousands of operations a second: a computed limit, not a measured rate.
 ";
 
 fn threads_table(raw: &Value) -> String {
-    let columns = [&THREADS[..], &["ceiling"]].concat();
+    let columns = [&["batch"], &THREADS[..], &["ceiling"]].concat();
     let (names, rule) = (columns.join(" | "), "---|".repeat(columns.len()));
     let mut text = format!("{BY_THREAD}\n| scenario | {names} |\n|---|{rule}\n");
     for (scenario, runs) in by_scenario(raw) {

@@ -154,6 +154,10 @@ pub(super) const STEADY: &[(&str, &str)] = &[
         "transaction of Kubernetes, 8 connections x 1,000 clients",
         "txn --conns 8 --clients 1000",
     ),
+    (
+        "event for one of 2,000 watchers of a key, 10 connections",
+        "watch --watchers 2000 --conns 10 --clients 100 --key-space-size 1",
+    ),
 ];
 
 /// Measures one kind of call at a time, with keys of 8 bytes and values of 256.
@@ -162,8 +166,9 @@ fn steady(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measu
     let time = if bench.quick { "1s" } else { "5s" };
     let mut measured = Vec::new();
     for (scenario, words) in STEADY {
-        // The empty server has no transactions.
-        if contender.kind == Kind::Floor && words.starts_with("txn") {
+        // The empty server has no transactions and no watches.
+        let is_plain = words.starts_with("put") || words.starts_with("range");
+        if contender.kind == Kind::Floor && !is_plain {
             continue;
         }
         let values = if words.starts_with("put") {

@@ -320,6 +320,17 @@ impl Server {
         }
     }
 
+    /// The syncs of its WAL so far; not a number if it does not say.
+    pub(super) fn wal_syncs(&self) -> f64 {
+        let metrics = page(&self.endpoint, "/metrics").unwrap_or_default();
+        let count = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_count "));
+        count
+            .and_then(|count| count.parse().ok())
+            .unwrap_or(f64::NAN)
+    }
+
     /// The directory with the member's data.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.join("data/member")
@@ -351,16 +362,18 @@ impl Drop for Server {
 
 /// Whether `GET /health` reports a healthy server.
 fn is_healthy(endpoint: &str) -> bool {
-    let ask = || -> std::io::Result<String> {
-        let mut stream = TcpStream::connect(endpoint)?;
-        stream.set_read_timeout(Some(Duration::from_secs(1)))?;
-        stream
-            .write_all(b"GET /health HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Ok(answer)
-    };
-    ask().is_ok_and(|answer| answer.contains("\"health\":\"true\""))
+    page(endpoint, "/health").is_ok_and(|page| page.contains("\"health\":\"true\""))
+}
+
+/// The response to a GET request, with its headers.
+fn page(endpoint: &str, path: &str) -> std::io::Result<String> {
+    let mut stream = TcpStream::connect(endpoint)?;
+    stream.set_read_timeout(Some(Duration::from_secs(1)))?;
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes())?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer)?;
+    Ok(answer)
 }
 
 /// A port that is free at this moment.

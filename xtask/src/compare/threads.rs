@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, Server};
+use super::slow_disk::with_slow_disk;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -29,6 +30,8 @@ const CLIENTS: [(&str, u32); 4] = [
     ("100 clients", 100),
     ("1,000 clients", 1_000),
 ];
+/// Writes a second that the slow disk takes.
+const SLOW_DISK_WRITES: u32 = 100;
 
 /// Runs all scenarios.
 pub(super) fn threads(
@@ -82,6 +85,12 @@ pub(super) fn threads(
                 )?;
             }
         }
+        with_slow_disk(server, SLOW_DISK_WRITES, || {
+            run(
+                format!("put, {keys_name} keys, 4,000 clients, slow disk"),
+                format!("put --order random {space} --conns 8 --clients 4000 --duration {time}"),
+            )
+        })?;
     }
     Ok(measured)
 }
@@ -109,7 +118,7 @@ fn by_thread(
     responses: f64,
 ) -> Result<Value, Failure> {
     let read = || Vec::from_iter(members.iter().map(|member| cpu_ns(member.process_id())));
-    let before = read();
+    let (before, synced) = (read(), members[0].wal_syncs());
     let mut report = bench.run_on(members, words)?;
     let after = read();
     let operations = report["answers"].as_f64().unwrap_or(0.0) / responses;
@@ -122,6 +131,9 @@ fn by_thread(
     };
     for (at, name) in THREADS.iter().enumerate() {
         report["findings"][name] = us(at).into();
+    }
+    if !words.starts_with("range") && !words.starts_with("lease") {
+        report["findings"]["batch"] = (operations / (members[0].wal_syncs() - synced)).into();
     }
     report["findings"]["ceiling"] = (1e3 / (0..WORKERS).map(us).fold(0.0, f64::max)).into();
     Ok(report)
