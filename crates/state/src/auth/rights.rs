@@ -85,8 +85,8 @@ impl Rights {
     }
 }
 
-/// The rights of all users, sorted by the first bytes of their names as a number, then by length and text. Every
-/// request searches it, and numbers are compared without a call or a second load.
+/// The rights of all users, sorted by the first bytes of their names as a number, then by length and
+/// text. Every request searches it, and numbers are compared without a call or a second load.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct RightsByUser(Vec<(u64, String, Rights)>);
 
