@@ -73,7 +73,8 @@ fn build(repo: &Repo, command: &[&str]) -> Result<(), Failure> {
     let words = command
         .iter()
         .chain(&["--locked", "--profile", "dist", "--bin", BINARY]);
-    repo.output_with(".", env!("CARGO"), words, &same_everywhere(repo))
+    // Through rustup, which then keeps our toolchain for dependencies that name one of their own.
+    repo.output_with(".", "cargo", words, &same_everywhere(repo))
         .map(drop)
 }
 
