@@ -42,5 +42,5 @@ pub use record::{AuditedWatches, Record};
 pub use status::{Status, code_name};
 pub use steps::{StepTimes, Steps};
 pub use token::Token;
-pub use trace::{TracedCall, Tracer};
+pub use trace::{SampledCall, TracedCall, Tracer};
 pub use watches::PolledWatches;

@@ -11,7 +11,7 @@ use crate::audit::{Audit, Audited, revision_of};
 use crate::metrics::{CallMetrics, MethodCounters};
 use crate::slow::{Described, SlowLog};
 use crate::trace::is_traced;
-use crate::{Backend, Call, Kind, Method, StepTimes, TracedCall, Tracer};
+use crate::{Backend, Call, Kind, Method, SampledCall, StepTimes, TracedCall, Tracer};
 use bytes::Bytes;
 use prost::Message;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub struct Record<'a> {
     /// The call, if it may have to be recorded in the audit log.
     audited: Option<Box<Audited>>,
     /// The call, if it is traced.
-    traced: Option<Box<Call>>,
+    traced: Option<SampledCall>,
     state: State,
 }
 
@@ -115,7 +115,7 @@ impl<'a> Record<'a> {
             .tracer
             .is_some_and(|tracer| is_traced(call, tracer))
         {
-            self.traced = Some(Box::new(call.clone()));
+            self.traced = Some(call.into());
         }
         if self.observers.audit.is_some() {
             self.audited = self.audited(call, backend).map(Box::new);

@@ -1,9 +1,10 @@
 //! The interface to distributed tracing, and what is known of a call there.
 
 use crate::method::{decode_again as of, only_ranges};
-use crate::{Call, Method, StepTimes};
+use crate::{Call, Caller, Method, StepTimes, TraceContext};
 use bytes::Bytes;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tenet_base::limits::TRACED_KEY_BYTES_MAX;
@@ -16,11 +17,32 @@ use tenet_proto::nested::decode_txn;
 /// The name of a span, and its attributes.
 type Work = (&'static str, Vec<(&'static str, Field)>);
 
+/// What its spans need of a call. It is small enough to be kept without an allocation.
+#[derive(Debug)]
+pub struct SampledCall {
+    /// Its method.
+    pub method: Method,
+    /// The client.
+    pub caller: Arc<Caller>,
+    /// The client's trace, if it sent one.
+    pub trace: Option<Box<TraceContext>>,
+}
+
+impl From<&Call> for SampledCall {
+    fn from(call: &Call) -> SampledCall {
+        SampledCall {
+            method: call.method,
+            caller: Arc::clone(&call.caller),
+            trace: call.trace.clone(),
+        }
+    }
+}
+
 /// A call that has ended.
 #[derive(Debug)]
 pub struct TracedCall {
     /// The call.
-    pub call: Box<Call>,
+    pub call: SampledCall,
     /// Its encoded request.
     pub request: Bytes,
     /// Its result.
@@ -150,7 +172,7 @@ fn text(name: &'static str, value: &[u8]) -> (&'static str, Field) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Origin, TraceContext};
+    use crate::Origin;
 
     #[derive(Debug)]
     struct EveryThird;

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::BytesMut;
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
@@ -43,12 +44,20 @@ pub(super) struct Collector {
     headers: MetadataMap,
     settings: TracingSettings,
     /// Calls that are not encoded yet.
-    group: Mutex<Vec<TracedCall>>,
+    group: Mutex<Group>,
     waiting: Mutex<Vec<u8>>,
     /// The waiting spans fill a request.
     full: Notify,
     stop: Notify,
     stopped: Notify,
+}
+
+/// Calls with copies of their requests. A request that is kept would keep its page of the allocator in
+/// use, among those of all other calls.
+#[derive(Debug, Default)]
+struct Group {
+    calls: Vec<TracedCall>,
+    requests: BytesMut,
 }
 
 impl Collector {
@@ -75,14 +84,20 @@ impl Collector {
     }
 
     /// Queues a call.
-    pub(super) fn add(&self, call: TracedCall) {
-        let is_long = call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX;
-        let mut group = self.group.lock();
-        group.push(call);
-        if is_long || group.len() >= SPANS_GROUP_CALLS {
-            let calls = std::mem::replace(&mut *group, Vec::with_capacity(SPANS_GROUP_CALLS));
-            drop(group);
-            self.encode(&calls);
+    pub(super) fn add(&self, mut call: TracedCall) {
+        if call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX {
+            return self.encode(&[call]);
+        }
+        let Group { calls, requests } = &mut *self.group.lock();
+        if requests.capacity() < call.request.len() {
+            requests.reserve(SPANS_GROUPED_REQUEST_BYTES_MAX);
+        }
+        requests.extend_from_slice(&call.request);
+        call.request = requests.split().freeze();
+        calls.push(call);
+        if calls.len() >= SPANS_GROUP_CALLS {
+            self.encode(calls);
+            calls.clear();
         }
     }
 
@@ -130,7 +145,7 @@ impl Collector {
     }
 
     fn take(&self) -> Vec<u8> {
-        let calls = std::mem::take(&mut *self.group.lock());
+        let calls = std::mem::take(&mut self.group.lock().calls);
         self.encode(&calls);
         let mut waiting = self.waiting.lock();
         let next = Vec::with_capacity(waiting.len() * 5 / 4);
@@ -193,7 +208,7 @@ mod tests {
             ..PutRequest::default()
         };
         TracedCall {
-            call: Box::new(Call::of_server(Method::KvPut, Origin::Client)),
+            call: (&Call::of_server(Method::KvPut, Origin::Client)).into(),
             request: put.encode_to_vec().into(),
             code: tenet_proto::Code::Ok,
             since: std::time::Instant::now(),
@@ -206,7 +221,7 @@ mod tests {
     async fn a_short_call_waits_for_its_group_until_the_next_request() {
         let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
         collector.add(traced(SPANS_GROUPED_REQUEST_BYTES_MAX));
-        assert!(collector.group.lock().is_empty() && !collector.take().is_empty());
+        assert!(collector.group.lock().calls.is_empty() && !collector.take().is_empty());
         collector.add(traced(1));
         assert!(collector.waiting.lock().is_empty() && !collector.take().is_empty());
     }

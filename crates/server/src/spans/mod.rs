@@ -24,8 +24,8 @@ const MILLION: u64 = 1_000_000;
 #[derive(Debug)]
 pub(crate) struct Spans {
     collector: Arc<Collector>,
-    /// Traced calls in a million, of those whose client has not decided.
-    rate: u64,
+    /// The logarithm of the share that is not traced, of the calls whose client has not decided.
+    untraced_ln: f64,
 }
 
 impl Spans {
@@ -34,9 +34,10 @@ impl Spans {
     /// # Errors
     /// If the address is invalid.
     pub(crate) fn open(settings: &TracingSettings) -> Result<Spans, String> {
+        let traced = settings.samples_per_million.min(MILLION) as f64 / MILLION as f64;
         Ok(Spans {
             collector: Collector::open(settings)?,
-            rate: settings.samples_per_million,
+            untraced_ln: (1.0 - traced).ln(),
         })
     }
 
@@ -50,12 +51,11 @@ impl Tracer for Spans {
     /// Geometrically distributed, as if each call were drawn by itself.
     fn draw_next(&self) -> u64 {
         const STEPS: u64 = 1 << f64::MANTISSA_DIGITS;
-        if self.rate == 0 {
+        if self.untraced_ln == 0.0 {
             return u64::MAX;
         }
         let uniform = (1 + draw(STEPS)) as f64 / STEPS as f64;
-        let untraced = 1.0 - self.rate.min(MILLION) as f64 / MILLION as f64;
-        1 + (uniform.ln() / untraced.ln()) as u64
+        1 + (uniform.ln() / self.untraced_ln) as u64
     }
 
     fn ended(&self, traced: TracedCall) {
