@@ -13,6 +13,7 @@ pub mod directory;
 pub mod disk;
 pub mod ids;
 pub mod incidents;
+pub mod key_head;
 pub mod limits;
 pub mod memory_disk;
 pub mod world;

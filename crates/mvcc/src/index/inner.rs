@@ -9,6 +9,7 @@
 use super::prefetch::lines;
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use std::sync::Arc;
+use tenet_base::key_head::head;
 use tenet_store::Rev;
 
 /// A separator outside a node.
@@ -77,16 +78,6 @@ pub(super) struct Seps {
     items: Vec<(u32, Rev)>,
     /// The length of the prefix common to all separators.
     common: usize,
-}
-
-/// The first eight bytes as a number with the same order; missing bytes count as zero.
-fn head(bytes: &[u8]) -> u64 {
-    if let Some(first) = bytes.first_chunk::<8>() {
-        return u64::from_be_bytes(*first);
-    }
-    let mut head = [0; 8];
-    head[..bytes.len()].copy_from_slice(bytes);
-    u64::from_be_bytes(head)
 }
 
 impl Seps {

@@ -11,11 +11,10 @@
 //! permissions with an empty key or with an end below the key.
 
 use std::sync::Arc;
+use tenet_base::key_head::head;
 
 const LEFT: usize = 0;
 const RIGHT: usize = 1;
-/// The bytes of a [`head`].
-pub(super) const HEAD_BYTES: usize = size_of::<u64>();
 
 /// The ranges, in the order of insertion, linked to a tree by their indexes.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -254,18 +253,6 @@ impl<'a> Range<'a> {
 
 fn place(key: &[u8]) -> Place<'_> {
     (key.is_empty(), key)
-}
-
-/// The first bytes as a number with the same order; missing bytes count as zero.
-#[inline]
-pub(super) fn head(bytes: &[u8]) -> u64 {
-    let short = || {
-        let shifted = bytes.iter().zip((0..HEAD_BYTES).rev());
-        shifted.fold(0, |head, (byte, at)| head | u64::from(*byte) << (8 * at))
-    };
-    bytes
-        .first_chunk()
-        .map_or_else(short, |first| u64::from_be_bytes(*first))
 }
 
 /// The head of a key in the order of places.

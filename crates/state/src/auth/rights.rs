@@ -3,10 +3,11 @@
 //! Nothing is checked while authentication is disabled. The same checks run on the applier, with the
 //! user in the header of the entry, and on the callers' threads, on a published view.
 
-use super::key_ranges::{HEAD_BYTES, KeyRanges, head};
+use super::key_ranges::KeyRanges;
 use super::{Auth, ROOT};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_proto::ApiError;
 use tenet_proto::authpb::permission::Type;
 use tenet_proto::authpb::{Role, User};
