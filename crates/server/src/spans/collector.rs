@@ -5,7 +5,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
@@ -44,20 +43,12 @@ pub(super) struct Collector {
     headers: MetadataMap,
     settings: TracingSettings,
     /// Calls that are not encoded yet.
-    group: Mutex<Group>,
+    group: Mutex<Vec<TracedCall>>,
     waiting: Mutex<Vec<u8>>,
     /// The waiting spans fill a request.
     full: Notify,
     stop: Notify,
     stopped: Notify,
-}
-
-/// Calls with copies of their requests. A request that is kept would keep its page of the allocator in
-/// use, among those of all other calls.
-#[derive(Debug, Default)]
-struct Group {
-    calls: Vec<TracedCall>,
-    requests: BytesMut,
 }
 
 impl Collector {
@@ -84,20 +75,14 @@ impl Collector {
     }
 
     /// Queues a call.
-    pub(super) fn add(&self, mut call: TracedCall) {
-        if call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX {
-            return self.encode(&[call]);
-        }
-        let Group { calls, requests } = &mut *self.group.lock();
-        if requests.capacity() < call.request.len() {
-            requests.reserve(SPANS_GROUPED_REQUEST_BYTES_MAX);
-        }
-        requests.extend_from_slice(&call.request);
-        call.request = requests.split().freeze();
-        calls.push(call);
-        if calls.len() >= SPANS_GROUP_CALLS {
-            self.encode(calls);
-            calls.clear();
+    pub(super) fn add(&self, call: TracedCall) {
+        let is_long = call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX;
+        let mut group = self.group.lock();
+        group.push(call);
+        if is_long || group.len() >= SPANS_GROUP_CALLS {
+            let calls = std::mem::replace(&mut *group, Vec::with_capacity(SPANS_GROUP_CALLS));
+            drop(group);
+            self.encode(&calls);
         }
     }
 
@@ -145,7 +130,7 @@ impl Collector {
     }
 
     fn take(&self) -> Vec<u8> {
-        let calls = std::mem::take(&mut self.group.lock().calls);
+        let calls = std::mem::take(&mut *self.group.lock());
         self.encode(&calls);
         let mut waiting = self.waiting.lock();
         let next = Vec::with_capacity(waiting.len() * 5 / 4);
@@ -221,7 +206,7 @@ mod tests {
     async fn a_short_call_waits_for_its_group_until_the_next_request() {
         let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
         collector.add(traced(SPANS_GROUPED_REQUEST_BYTES_MAX));
-        assert!(collector.group.lock().calls.is_empty() && !collector.take().is_empty());
+        assert!(collector.group.lock().is_empty() && !collector.take().is_empty());
         collector.add(traced(1));
         assert!(collector.waiting.lock().is_empty() && !collector.take().is_empty());
     }
