@@ -172,8 +172,7 @@ impl Caller {
     }
 
     /// The token with this text: that of the last call, if it had the same.
-    #[must_use]
-    pub fn token(&self, text: &[u8]) -> Arc<Token> {
+    fn token(&self, text: &[u8]) -> Arc<Token> {
         let mut last = self.token.lock();
         match &*last {
             Some(token) if token.text() == text => Arc::clone(token),

@@ -755,10 +755,9 @@ fn joinable(group: &[Placed]) -> bool {
 
 /// Merges a group of segments in memory into one.
 fn merge(group: &[Placed]) -> Segment {
-    let directories = || group.iter().map(|placed| placed.segment.directory());
-    let records = directories().map(|directory| directory.len()).sum();
-    let data_bytes = directories().map(|directory| directory.data_bytes()).sum();
-    let mut builder = SegmentBuilder::with_capacity(records, data_bytes);
+    let records = group.iter().map(|placed| placed.segment.directory().len());
+    let bytes = group.iter().map(data_bytes);
+    let mut builder = SegmentBuilder::with_capacity(records.sum(), bytes.sum());
     for Placed { segment, .. } in group {
         builder.extend(segment);
     }

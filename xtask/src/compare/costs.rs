@@ -2,7 +2,8 @@
 //!
 //! The speed of a shared machine changes by a tenth within seconds, and these costs are hundredths.
 //! So a server with the feature and one without run at the same time on the same core, where both
-//! have the same changes. The one that starts first may cost more, so each does once. Two equal servers show what is left of the noise.
+//! have the same changes. The one that starts first may cost more, so each does once.
+//! Two equal servers show what is left of the noise.
 
 use serde_json::Value;
 
@@ -53,11 +54,10 @@ pub(super) fn costs(
     let collector = bench.floor().start(repo)?;
     let mut measured = Vec::new();
     for (scenario, feature, call) in SCENARIOS {
-        let mut pairs = Vec::new();
+        let (mut fastest, mut equal) = (Vec::new(), Vec::new());
         for with_first in [true, false] {
-            let without = (!with_first).then(|| plain.start(repo)).transpose()?;
-            let (with, user) = start(repo, plain, bench, feature, &collector)?;
-            let without = without.map_or_else(|| plain.start(repo), Ok)?;
+            let with = || start(repo, plain, bench, feature, &collector);
+            let ((with, user), without) = in_order(with_first, with, || plain.start(repo))?;
             let pair = Pair {
                 bench,
                 both: [(&with, user), (&without, "")],
@@ -68,19 +68,33 @@ pub(super) fn costs(
             ))?;
             let time = if bench.quick { "500ms" } else { "2s" };
             let words = format!("{call} --duration {time} --warm-up 400ms");
-            let fastest = pair.run(&words)?;
-            // With a token the load generator is slower, which makes the server's batches smaller.
-            let rate = EQUAL_RATE_PART * fastest[0]["throughput_per_s"].as_f64().unwrap_or(0.0);
-            let equal = (!user.is_empty()).then(|| pair.run(&format!("{words} --rate {rate:.0}")));
-            pairs.push((fastest, equal.transpose()?));
+            let reports = pair.run(&words)?;
+            // With a token the load generator is slower, which can make the server's batches smaller.
+            if let Feature::Token = feature {
+                let rate = EQUAL_RATE_PART * reports[0]["throughput_per_s"].as_f64().unwrap_or(0.0);
+                equal.push(pair.run(&format!("{words} --rate {rate:.0}"))?);
+            }
+            fastest.push(reports);
         }
-        let (fastest, equal): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
         measured.push(added(scenario, &fastest));
-        if let Some(equal) = equal.into_iter().collect::<Option<Vec<_>>>() {
+        if !equal.is_empty() {
             measured.push(added(format!("{scenario}, at equal rates").leak(), &equal));
         }
     }
     Ok(measured)
+}
+
+/// Starts two things, in this order or the other.
+fn in_order<A, B>(
+    is_in_order: bool,
+    one: impl FnOnce() -> Result<A, Failure>,
+    other: impl FnOnce() -> Result<B, Failure>,
+) -> Result<(A, B), Failure> {
+    if is_in_order {
+        return Ok((one()?, other()?));
+    }
+    let other = other()?;
+    Ok((one()?, other))
 }
 
 /// The CPU time that a feature adds, from the reports with and without it: the geometric mean.
@@ -107,9 +121,7 @@ impl Pair<'_> {
             let load = "--conns 8 --clients 1000 --key-space-size 10000";
             self.bench.start(server, &format!("{words} {load} {user}"))
         };
-        let without = (!self.with_first).then(|| start(1)).transpose()?;
-        let with = start(0)?;
-        let without = without.map_or_else(|| start(1), Ok)?;
+        let (with, without) = in_order(self.with_first, || start(0), || start(1))?;
         Ok([with.report()?, without.report()?])
     }
 }

@@ -53,9 +53,9 @@ impl Check {
                 self.shape.leaves += 1;
                 assert!(root || !leaf.entries.is_empty(), "an empty leaf");
                 let overwrites = leaf.overwrites.up_to(self.newest).count();
-                let is_compacted = child.sum.entries > child.sum.live;
+                let has_superseded = child.sum.entries > child.sum.live;
                 assert!(
-                    overwrites == 0 || is_compacted,
+                    overwrites == 0 || has_superseded,
                     "a compaction would skip overwrites"
                 );
                 self.shape.overwrites += overwrites;
