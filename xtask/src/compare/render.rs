@@ -225,7 +225,7 @@ fn section(raw: &Value) -> String {
 const COSTS: &str = "\
 A server with the feature and one without run at the same time on one core, each with 8 connections x 1,000 clients over 10,000 keys, so that both have the same changes in the speed of the machine.
 In each round each of them starts first once. The first rows compare two equal servers.
-Both load generators share the other core and run as fast as they can. The one that sends a token is slower, so its server works in smaller batches; \"at equal rates\" both send 80 % of what it reached.
+Both load generators share the other core and run as fast as they can. The one that sends a token is slower, which can make its server's batches smaller; \"at equal rates\" both send 80 % of what it reached.
 
 | scenario | more server CPU per operation, %: mean ± standard error | median |
 |---|---|---|

@@ -1,8 +1,8 @@
 //! The WAL segment that is being written.
 //!
 //! Only a follower that lags and the next start read it again, so it is kept out of the page cache.
-//! Where the file system allows it, appends bypass the cache (`O_DIRECT`): that takes less than half of
-//! the CPU time of filling pages, writing them back and evicting them. Elsewhere synced pages are evicted.
+//! Where the file system allows it, appends bypass the cache (`O_DIRECT`): that takes less CPU time
+//! than filling pages, writing them back and evicting them. Elsewhere synced pages are evicted.
 //!
 //! A direct write covers whole blocks, as the write-back of a page does: the bytes of the last block that
 //! were written before, and zeros behind the new ones. So it may be used only for appends to a file that
