@@ -203,7 +203,8 @@ impl Node {
         answered.result().await.map(drop)
     }
 
-    /// The remaining TTL of a lease; -1 if it does not exist.
+    /// The remaining TTL of a lease, which is negative if its revoke is overdue. A lease that does
+    /// not exist has -1, and a granted TTL of 0.
     ///
     /// # Errors
     /// If there is no leader, or the request times out.

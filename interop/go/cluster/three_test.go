@@ -215,6 +215,38 @@ func TestLeasesSurviveAChangeOfLeader(t *testing.T) {
 	}
 }
 
+// TestAnOverdueLeaseExistsOnEveryMemberUntilItIsRevoked holds the revoke back with an alarm. The
+// remaining TTL becomes negative, like that of a lease that does not exist.
+func TestAnOverdueLeaseExistsOnEveryMemberUntilItIsRevoked(t *testing.T) {
+	const ttl = 3
+	c := server.ClusterFor(t, 3)
+	client := c.ClientFor(t, leader(t, c, 0, 1, 2))
+	lease, err := client.Grant(within(t), ttl)
+	if err != nil {
+		t.Fatal(err)
+	}
+	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: lease.MemberId, Alarm: pb.AlarmType_CORRUPT}
+	if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(within(t), alarm); err != nil {
+		t.Fatal(err)
+	}
+	for place := range c.Members {
+		member := c.ClientFor(t, place)
+		server.Eventually(t, "the lease does not become overdue", func() error {
+			left, err := member.TimeToLive(within(t), lease.ID)
+			if err != nil {
+				return err
+			}
+			if left.GrantedTTL != ttl {
+				t.Fatalf("member %d denies that the lease exists: %+v", place, left)
+			}
+			if left.TTL >= 0 {
+				return fmt.Errorf("%d s left", left.TTL)
+			}
+			return nil
+		})
+	}
+}
+
 func TestLeadershipIsTransferredOnRequestAndAtStop(t *testing.T) {
 	c := server.ClusterFor(t, 3)
 	leads := leader(t, c, 0, 1, 2)

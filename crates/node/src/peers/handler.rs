@@ -158,7 +158,8 @@ impl Handler for Peers {
                 keys,
             };
             match node.time_to_live_here(request).await {
-                Ok(response) if response.ttl < 0 => Err(LeaseError::NotFound),
+                // The remaining TTL cannot tell: it is also negative if the revoke is overdue.
+                Ok(response) if response.granted_ttl == 0 => Err(LeaseError::NotFound),
                 Ok(response) => Ok(response),
                 Err(error) => Err(refusal(error)),
             }
