@@ -16,6 +16,7 @@ pub mod incidents;
 pub mod key_head;
 pub mod limits;
 pub mod memory_disk;
+pub mod varint;
 pub mod world;
 
 pub use ids::{ClusterId, Index, LeaseId, MemberId, Revision, Term};

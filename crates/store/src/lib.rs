@@ -28,7 +28,6 @@ mod segment;
 mod segments;
 #[cfg(test)]
 mod tests;
-pub mod varint;
 mod view;
 
 use bytes::Bytes;
@@ -42,6 +41,7 @@ pub use rev::Rev;
 pub use scrub::{Damage, ScrubStep, Scrubbed};
 pub use segment::{Place, Record, RecordInfo};
 pub use segments::Store;
+pub use tenet_base::varint;
 pub use view::{CachedView, Scan, View};
 
 /// Reads single records.
