@@ -2,11 +2,11 @@
 
 use crate::activity::PassedOver;
 use crate::metrics::{ClientVersions, VersionCounters};
+use crate::trace::Draws;
 use crate::{Method, Steps, Token};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::fmt;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
@@ -126,8 +126,8 @@ pub struct Caller {
     token: Mutex<Option<Arc<Token>>>,
     /// The calls since the last one that was looked at for the statistics of activity.
     pub(crate) passed_over: PassedOver,
-    /// Which of its next calls is traced; zero if that is not drawn yet.
-    pub(crate) until_traced: AtomicU64,
+    /// Decides which of its calls are traced.
+    pub(crate) trace_draws: Draws,
 }
 
 #[derive(Debug)]
@@ -149,7 +149,7 @@ impl Caller {
             first_token: OnceLock::new(),
             token: Mutex::default(),
             passed_over: PassedOver::default(),
-            until_traced: AtomicU64::new(0),
+            trace_draws: Draws::default(),
         }
     }
 

@@ -11,6 +11,7 @@ use crate::metrics::CallMetrics;
 use crate::policy::{Learner, Rights};
 use crate::record::Observers;
 use crate::slow::{Described, SlowLog};
+use crate::trace::Sampler;
 use crate::{
     Answer, Backend, Call, Fallback, Kind, Messages, Method, Origin, RangeAnswer, Record, Rpc,
     ServerStream, Status, Tracer, Unary,
@@ -48,7 +49,7 @@ struct Inner<B> {
     leader_losses: LeaderLosses,
     slow: SlowLog,
     audit: Option<Audit>,
-    tracer: Option<Arc<dyn Tracer>>,
+    sampler: Option<Sampler>,
 }
 
 impl<B> Clone for Front<B> {
@@ -69,7 +70,7 @@ impl<B: Backend> Front<B> {
             leader_losses: LeaderLosses::default(),
             slow: SlowLog::new(options.slow_request),
             audit: options.audit,
-            tracer: options.tracer,
+            sampler: options.tracer.map(Sampler::new),
         }))
     }
 
@@ -90,7 +91,7 @@ impl<B: Backend> Front<B> {
         let observers = Observers {
             activity: &inner.activity,
             audit: inner.audit.as_ref(),
-            tracer: inner.tracer.as_deref(),
+            sampler: inner.sampler.as_ref(),
         };
         Record::new(&inner.metrics, method, &inner.slow, observers)
     }

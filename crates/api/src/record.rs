@@ -10,8 +10,8 @@ use crate::activity::Activity;
 use crate::audit::{Audit, Audited, revision_of};
 use crate::metrics::{CallMetrics, MethodCounters};
 use crate::slow::{Described, SlowLog};
-use crate::trace::is_traced;
-use crate::{Backend, Call, Kind, Method, SampledCall, StepTimes, TracedCall, Tracer};
+use crate::trace::Sampler;
+use crate::{Backend, Call, Kind, Method, SampledCall, StepTimes, TracedCall};
 use bytes::Bytes;
 use prost::Message;
 use std::time::Duration;
@@ -48,7 +48,7 @@ pub struct Record<'a> {
 pub(crate) struct Observers<'a> {
     pub activity: &'a Activity,
     pub audit: Option<&'a Audit>,
-    pub tracer: Option<&'a dyn Tracer>,
+    pub sampler: Option<&'a Sampler>,
 }
 
 /// Records the watches that a stream creates.
@@ -110,10 +110,8 @@ impl<'a> Record<'a> {
         if let Some(stands_for) = self.observers.activity.looks_at(call) {
             self.look(call, stands_for, backend);
         }
-        if self
-            .observers
-            .tracer
-            .is_some_and(|tracer| is_traced(call, tracer))
+        if let Some(sampler) = self.observers.sampler
+            && sampler.is_traced(call)
         {
             self.traced = Some(call.into());
         }
@@ -245,8 +243,8 @@ impl Record<'_> {
         if let (Some(audit), Some(audited)) = (self.observers.audit, self.audited.take()) {
             audit.ended(&audited, request, code, took);
         }
-        if let (Some(tracer), Some(call)) = (self.observers.tracer, self.traced.take()) {
-            tracer.ended(TracedCall {
+        if let (Some(sampler), Some(call)) = (self.observers.sampler, self.traced.take()) {
+            sampler.tracer.ended(TracedCall {
                 call,
                 request: request.clone(),
                 since: since.into_std(),

@@ -4,8 +4,9 @@ use crate::method::{decode_again as of, only_ranges};
 use crate::{Call, Caller, Method, StepTimes, TraceContext};
 use bytes::Bytes;
 use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use tenet_base::limits::TRACED_KEY_BYTES_MAX;
 use tenet_cli::log::Field;
@@ -65,28 +66,60 @@ impl TracedCall {
 
 /// Records calls as spans of a trace.
 pub trait Tracer: fmt::Debug + Send + Sync {
-    /// Draws which of the next calls is traced, of those whose client has not decided: 1 for the first.
-    fn draw_next(&self) -> u64;
+    /// The share that is traced of the calls whose client has not decided, from 0 to 1.
+    fn share(&self) -> f64;
 
     /// Records a traced call that has ended now. It must not block.
     fn ended(&self, call: TracedCall);
 }
 
-/// Whether a call is traced. A client's decision holds. Other calls are counted down on their connection,
-/// so that the tracer is asked only once for each that is traced.
-#[inline]
-pub(crate) fn is_traced(call: &Call, tracer: &dyn Tracer) -> bool {
-    if let Some(parent) = &call.trace {
-        return parent.is_sampled;
+/// Chooses the calls for a tracer, without calling it.
+#[derive(Debug)]
+pub(crate) struct Sampler {
+    pub tracer: Arc<dyn Tracer>,
+    /// A draw below this is traced.
+    draws_traced: u64,
+}
+
+impl Sampler {
+    pub(crate) fn new(tracer: Arc<dyn Tracer>) -> Sampler {
+        let draws = f64::from(u32::MAX) + 1.0;
+        Sampler {
+            draws_traced: (tracer.share() * draws) as u64,
+            tracer,
+        }
     }
-    // Calls of one connection seldom run on two threads at once, and a lost count does no harm.
-    let until_traced = &call.caller.until_traced;
-    let left = match until_traced.load(Ordering::Relaxed) {
-        0 => tracer.draw_next().max(1),
-        left => left,
-    };
-    until_traced.store(left - 1, Ordering::Relaxed);
-    left == 1
+
+    /// Whether a call is traced. A client's decision holds.
+    #[inline]
+    pub(crate) fn is_traced(&self, call: &Call) -> bool {
+        match &call.trace {
+            Some(parent) => parent.is_sampled,
+            None => u64::from(call.caller.trace_draws.next()) < self.draws_traced,
+        }
+    }
+}
+
+/// Numbers for the calls of a connection. They begin at random and advance by the golden ratio, so
+/// they are spread evenly, also over the calls of any cycle that a client repeats.
+#[derive(Debug)]
+pub(crate) struct Draws(AtomicU32);
+
+impl Default for Draws {
+    fn default() -> Draws {
+        Draws(AtomicU32::new(RandomState::new().hash_one(0) as u32))
+    }
+}
+
+impl Draws {
+    #[inline]
+    fn next(&self) -> u32 {
+        const GOLDEN_STEP: u32 = 0x9e37_79b9;
+        // Calls of one connection seldom run on two threads at once, and a repeated draw does no harm.
+        let draw = self.0.load(Ordering::Relaxed).wrapping_add(GOLDEN_STEP);
+        self.0.store(draw, Ordering::Relaxed);
+        draw
+    }
 }
 
 /// etcd's name and attributes for what a call does. It has none for some methods.
@@ -175,31 +208,56 @@ mod tests {
     use crate::Origin;
 
     #[derive(Debug)]
-    struct EveryThird;
+    struct Share(f64);
 
-    impl Tracer for EveryThird {
-        fn draw_next(&self) -> u64 {
-            3
+    impl Tracer for Share {
+        fn share(&self) -> f64 {
+            self.0
         }
 
         fn ended(&self, _: TracedCall) {}
     }
 
+    fn sampler(share: f64) -> Sampler {
+        Sampler::new(Arc::new(Share(share)))
+    }
+
+    fn undecided() -> Call {
+        Call::of_server(Method::KvPut, Origin::Client)
+    }
+
     #[test]
-    fn the_client_decides_and_other_calls_are_counted() {
-        let undecided = Call::of_server(Method::KvPut, Origin::Client);
-        let decided = |is_sampled| Call {
-            trace: Some(Box::new(TraceContext {
+    fn the_decision_of_a_client_holds() {
+        for (share, is_sampled) in [(0.0, true), (1.0, false)] {
+            let trace = Some(Box::new(TraceContext {
                 trace_id: 1,
                 parent_id: 2,
                 is_sampled,
-            })),
-            ..undecided.clone()
-        };
-        for number in 1..=7 {
-            assert_eq!(is_traced(&undecided, &EveryThird), number % 3 == 0);
-            assert!(is_traced(&decided(true), &EveryThird));
-            assert!(!is_traced(&decided(false), &EveryThird));
+            }));
+            let call = Call {
+                trace,
+                ..undecided()
+            };
+            assert_eq!(sampler(share).is_traced(&call), is_sampled);
         }
+    }
+
+    #[test]
+    fn each_call_of_a_cycle_is_traced_at_the_rate() {
+        for (share, expected) in [(0.0, 0..=0), (0.01, 80..=120), (1.0, 10_000..=10_000)] {
+            for cycle in [1, 2, 3, 10, 100] {
+                let (sampler, call) = (sampler(share), undecided());
+                let drawn = Vec::from_iter((0..10_000 * cycle).map(|_| sampler.is_traced(&call)));
+                let traced = drawn.iter().step_by(cycle).filter(|is| **is).count();
+                assert!(expected.contains(&traced), "{traced} in a cycle of {cycle}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_first_call_of_a_connection_is_as_likely_as_any_other() {
+        let sampler = sampler(0.1);
+        let traced = (0..10_000).filter(|_| sampler.is_traced(&undecided()));
+        assert!((700..1_300).contains(&traced.count()));
     }
 }

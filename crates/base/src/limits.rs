@@ -137,7 +137,7 @@ pub const SPANS_WAITING_BYTES_MAX: usize = 3 * 1024 * 1024;
 pub const SPANS_SENT_BYTES: usize = 512 * 1024;
 /// Traced calls that are encoded together. For one call in a hundred the encoder is in no cache, which
 /// makes it several times as slow.
-pub const SPANS_GROUP_CALLS: usize = 32;
+pub const SPANS_GROUP_CALLS: usize = 128;
 /// A traced call with a longer request does not wait for its group, which would keep it in memory.
 pub const SPANS_GROUPED_REQUEST_BYTES_MAX: usize = 16 * 1024;
 /// Bytes of a key that a span shows.

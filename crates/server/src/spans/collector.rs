@@ -1,11 +1,16 @@
 //! Gathers traced calls, encodes their spans and sends them to the collector, one request at a time.
 //!
-//! A collector that is slow or gone loses spans, and delays no call.
+//! A collector that is slow or gone loses spans, and delays no call. Two buffers take turns as the
+//! body of the request, because the page faults of a new one cost more than to encode its spans.
 
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::uri::PathAndQuery;
+use bytes::{Bytes, BytesMut};
+use http::header::{CONTENT_TYPE, TE};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
+use http_body_util::{BodyExt as _, Full};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use tenet_api::TracedCall;
@@ -14,13 +19,12 @@ use tenet_base::limits::{
 };
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use tonic::client::Grpc;
-use tonic::metadata::{AsciiMetadataKey, MetadataMap};
+use tonic::body::Body;
+use tonic::client::GrpcService as _;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status};
-use tonic_prost::ProstCodec;
+use tonic::{Code, Status};
 
-use super::otlp::Export;
+use super::otlp::resource_spans;
 use crate::config::TracingSettings;
 
 const EXPORT: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
@@ -29,6 +33,8 @@ const HEADERS: [&str; 2] = [
     "OTEL_EXPORTER_OTLP_TRACES_HEADERS",
     "OTEL_EXPORTER_OTLP_HEADERS",
 ];
+/// A message of gRPC begins with a flag for compression and its length.
+const PREFIX: [u8; 5] = [0; 5];
 /// How long spans wait for others, if they do not fill a request.
 const GATHER: Duration = Duration::from_secs(1);
 /// How long a request may take.
@@ -40,15 +46,36 @@ const CLOSE: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Collector {
     channel: Channel,
-    headers: MetadataMap,
+    headers: HeaderMap,
     settings: TracingSettings,
-    /// Calls that are not encoded yet.
-    group: Mutex<Vec<TracedCall>>,
-    waiting: Mutex<Vec<u8>>,
+    waiting: Mutex<Waiting>,
     /// The waiting spans fill a request.
     full: Notify,
     stop: Notify,
     stopped: Notify,
+}
+
+/// What is not sent yet.
+#[derive(Debug, Default)]
+struct Waiting {
+    /// Calls that are not encoded yet.
+    group: Vec<TracedCall>,
+    /// Space for copies of their requests.
+    requests: BytesMut,
+    /// The body of the next request; empty if there are no spans.
+    body: Vec<u8>,
+}
+
+impl Waiting {
+    /// Copies a request into a large block. A small one that outlives its neighbours keeps the
+    /// allocator from starting its page afresh, and all calls pay for that with cache misses.
+    fn copy(&mut self, request: &[u8]) -> Bytes {
+        if self.requests.capacity() < request.len() {
+            self.requests.reserve(SPANS_GROUPED_REQUEST_BYTES_MAX);
+        }
+        self.requests.extend_from_slice(request);
+        self.requests.split().freeze()
+    }
 }
 
 impl Collector {
@@ -64,7 +91,6 @@ impl Collector {
                 .connect_lazy(),
             headers: headers(&given.unwrap_or_default()),
             settings: settings.clone(),
-            group: Mutex::default(),
             waiting: Mutex::default(),
             full: Notify::new(),
             stop: Notify::new(),
@@ -75,27 +101,42 @@ impl Collector {
     }
 
     /// Queues a call.
-    pub(super) fn add(&self, call: TracedCall) {
+    pub(super) fn add(&self, mut call: TracedCall) {
         let is_long = call.request.len() > SPANS_GROUPED_REQUEST_BYTES_MAX;
-        let mut group = self.group.lock();
-        group.push(call);
-        if is_long || group.len() >= SPANS_GROUP_CALLS {
-            let calls = std::mem::replace(&mut *group, Vec::with_capacity(SPANS_GROUP_CALLS));
-            drop(group);
-            self.encode(&calls);
+        let mut waiting = self.waiting.lock();
+        if !is_long {
+            call.request = waiting.copy(&call.request);
+        }
+        waiting.group.push(call);
+        if is_long || waiting.group.len() >= SPANS_GROUP_CALLS {
+            self.encode(&mut waiting);
+            if waiting.body.len() >= SPANS_SENT_BYTES {
+                self.full.notify_one();
+            }
         }
     }
 
-    /// Queues the spans of calls, unless too many wait.
-    fn encode(&self, calls: &[TracedCall]) {
-        let mut waiting = self.waiting.lock();
-        let before = waiting.len();
-        super::encode(calls, &mut waiting);
-        if waiting.len() > SPANS_WAITING_BYTES_MAX {
-            waiting.truncate(before);
+    /// Moves the group into the body, unless that gets too long.
+    fn encode(
+        &self,
+        Waiting {
+            group,
+            body,
+            ..
+        }: &mut Waiting,
+    ) {
+        if group.is_empty() {
+            return;
         }
-        if waiting.len() >= SPANS_SENT_BYTES {
-            self.full.notify_one();
+        let before = body.len();
+        if before == 0 {
+            body.extend(PREFIX);
+        }
+        let (service, instance) = (&self.settings.service_name, &self.settings.instance_id);
+        resource_spans(service, instance, body, |out| super::encode(group, out));
+        group.clear();
+        if body.len() > SPANS_WAITING_BYTES_MAX {
+            body.truncate(before);
         }
     }
 
@@ -107,16 +148,19 @@ impl Collector {
 
     async fn run(self: Arc<Self>) {
         let (mut is_stopping, mut is_failing) = (false, false);
+        let mut spare = Vec::new();
         while !is_stopping {
             tokio::select! {
                 _ = timeout(GATHER, self.full.notified()) => {}
                 () = self.stop.notified() => is_stopping = true,
             }
-            let spans = self.take();
-            if spans.is_empty() {
+            self.swap(&mut spare);
+            if spare.is_empty() {
                 continue;
             }
-            let error = self.send(spans).await.err();
+            let body = Bytes::from(spare);
+            let error = self.send(body.clone()).await.err();
+            spare = body.into();
             if let Some(error) = error.as_ref().filter(|_| !is_failing) {
                 tracing::warn!(
                     address = self.settings.address,
@@ -129,36 +173,48 @@ impl Collector {
         self.stopped.notify_one();
     }
 
-    fn take(&self) -> Vec<u8> {
-        let calls = std::mem::take(&mut *self.group.lock());
-        self.encode(&calls);
+    /// Exchanges a used buffer for the body of the next request.
+    fn swap(&self, body: &mut Vec<u8>) {
+        body.clear();
         let mut waiting = self.waiting.lock();
-        let next = Vec::with_capacity(waiting.len() * 5 / 4);
-        std::mem::replace(&mut waiting, next)
+        self.encode(&mut waiting);
+        std::mem::swap(&mut waiting.body, body);
+        if let Some(len) = body.len().checked_sub(PREFIX.len()) {
+            body[1..PREFIX.len()].copy_from_slice(&(len as u32).to_be_bytes());
+        }
     }
 
-    async fn send(&self, spans: Vec<u8>) -> Result<(), Status> {
-        let (service, instance) = (&self.settings.service_name, &self.settings.instance_id);
-        let mut request = Request::new(Export::new(service, instance, spans));
-        request.metadata_mut().clone_from(&self.headers);
-        let mut grpc = Grpc::new(self.channel.clone());
-        let ready = grpc.ready().await;
-        ready.map_err(|error| Status::unavailable(error.to_string()))?;
-        let codec = ProstCodec::<Export, ()>::default();
-        let sent = grpc.unary(request, PathAndQuery::from_static(EXPORT), codec);
-        sent.await.map(drop)
+    async fn send(&self, body: Bytes) -> Result<(), Status> {
+        let mut request = Request::new(Body::new(Full::new(body)));
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = Uri::from_static(EXPORT);
+        let headers = request.headers_mut();
+        headers.clone_from(&self.headers);
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        headers.insert(TE, HeaderValue::from_static("trailers"));
+        let mut channel = self.channel.clone();
+        let failed = |error| Status::from_error(Box::new(error));
+        poll_fn(|cx| channel.poll_ready(cx)).await.map_err(failed)?;
+        let (head, rest) = channel.call(request).await.map_err(failed)?.into_parts();
+        let rest = timeout(REQUEST, rest.collect()).await;
+        let rest = rest.map_err(|_| Status::deadline_exceeded("the response does not end"))??;
+        match Status::from_header_map(rest.trailers().unwrap_or(&head.headers)) {
+            Some(status) if status.code() == Code::Ok => Ok(()),
+            Some(status) => Err(status),
+            None => Err(Status::unknown(format!("not gRPC: HTTP {}", head.status))),
+        }
     }
 }
 
 /// Parses `NAME=VALUE,…` with percent-encoded values.
-fn headers(text: &str) -> MetadataMap {
+fn headers(text: &str) -> HeaderMap {
     let parse = |pair: &str| {
         let (name, value) = pair.split_once('=')?;
-        let name: AsciiMetadataKey = name.trim().parse().ok()?;
+        let name: HeaderName = name.trim().parse().ok()?;
         let value = percent_decode_str(value.trim()).decode_utf8().ok()?;
         Some((name, value.parse().ok()?))
     };
-    let mut headers = MetadataMap::new();
+    let mut headers = HeaderMap::new();
     for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
         if let Some((name, value)) = parse(pair) {
             headers.insert(name, value);
@@ -202,23 +258,41 @@ mod tests {
         }
     }
 
+    fn collector(address: &str) -> Arc<Collector> {
+        let settings = TracingSettings {
+            address: address.to_owned(),
+            service_name: "etcd".to_owned(),
+            instance_id: String::new(),
+            samples_per_million: 0,
+        };
+        Collector::open(&settings).unwrap()
+    }
+
+    fn next_body(collector: &Collector) -> Vec<u8> {
+        let mut body = b"of an earlier request".to_vec();
+        collector.swap(&mut body);
+        body
+    }
+
     #[tokio::test]
     async fn a_short_call_waits_for_its_group_until_the_next_request() {
-        let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
+        let collector = collector("127.0.0.1:1");
         collector.add(traced(SPANS_GROUPED_REQUEST_BYTES_MAX));
-        assert!(collector.group.lock().is_empty() && !collector.take().is_empty());
+        assert!(collector.waiting.lock().group.is_empty() && !next_body(&collector).is_empty());
         collector.add(traced(1));
-        assert!(collector.waiting.lock().is_empty() && !collector.take().is_empty());
+        assert!(collector.waiting.lock().body.is_empty() && !next_body(&collector).is_empty());
+        assert!(next_body(&collector).is_empty());
     }
 
     #[tokio::test]
     async fn spans_that_are_not_sent_have_a_limit() {
-        let collector = Collector::open(&crate::spans::tests::settings(0)).unwrap();
+        let collector = collector("127.0.0.1:1");
         let add_group = || (0..SPANS_GROUP_CALLS).for_each(|_| collector.add(traced(1_000)));
         add_group();
-        let group_bytes = collector.take().len();
-        let fitting = SPANS_WAITING_BYTES_MAX / group_bytes;
+        let group_bytes = next_body(&collector).len() - PREFIX.len();
+        let fitting = (SPANS_WAITING_BYTES_MAX - PREFIX.len()) / group_bytes;
         (0..fitting + 2).for_each(|_| add_group());
-        assert_eq!(collector.take().len(), fitting * group_bytes);
+        let body = next_body(&collector);
+        assert_eq!(body.len() - PREFIX.len(), fitting * group_bytes);
     }
 }

@@ -1,12 +1,9 @@
 //! Sends spans of calls to an OpenTelemetry collector, with etcd's names and attributes.
-//!
-//! Whether a call is traced is decided before anything is created for it: a client's decision
-//! holds, other calls are drawn at random. So a call that is not traced costs a count.
 
 mod collector;
 mod otlp;
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -24,8 +21,7 @@ const MILLION: u64 = 1_000_000;
 #[derive(Debug)]
 pub(crate) struct Spans {
     collector: Arc<Collector>,
-    /// The logarithm of the share that is not traced, of the calls whose client has not decided.
-    untraced_ln: f64,
+    share: f64,
 }
 
 impl Spans {
@@ -34,10 +30,9 @@ impl Spans {
     /// # Errors
     /// If the address is invalid.
     pub(crate) fn open(settings: &TracingSettings) -> Result<Spans, String> {
-        let traced = settings.samples_per_million.min(MILLION) as f64 / MILLION as f64;
         Ok(Spans {
             collector: Collector::open(settings)?,
-            untraced_ln: (1.0 - traced).ln(),
+            share: settings.samples_per_million.min(MILLION) as f64 / MILLION as f64,
         })
     }
 
@@ -48,14 +43,8 @@ impl Spans {
 }
 
 impl Tracer for Spans {
-    /// Geometrically distributed, as if each call were drawn by itself.
-    fn draw_next(&self) -> u64 {
-        const STEPS: u64 = 1 << f64::MANTISSA_DIGITS;
-        if self.untraced_ln == 0.0 {
-            return u64::MAX;
-        }
-        let uniform = (1 + draw(STEPS)) as f64 / STEPS as f64;
-        1 + (uniform.ln() / self.untraced_ln) as u64
+    fn share(&self) -> f64 {
+        self.share
     }
 
     fn ended(&self, traced: TracedCall) {
@@ -129,55 +118,15 @@ fn child(parent: &Span, name: &'static str) -> Span {
     }
 }
 
-/// A random ID. Zero would mean none.
+/// A random ID, from a generator of this thread. Zero would mean none.
 fn new_id() -> u64 {
-    1 + draw(u64::MAX)
-}
-
-/// A random number below `limit`, from a generator of this thread.
-fn draw(limit: u64) -> u64 {
     thread_local! {
-        static RANDOM: Cell<SplitMix64> = Cell::new(SplitMix64::new(seed()));
+        static RANDOM: RefCell<SplitMix64> = RefCell::new(SplitMix64::new(seed()));
     }
-    RANDOM.with(|cell| {
-        let mut random = cell.replace(SplitMix64::new(0));
-        let drawn = random.below(limit);
-        cell.set(random);
-        drawn
-    })
+    1 + RANDOM.with_borrow_mut(|random| random.below(u64::MAX))
 }
 
 fn seed() -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
     RandomState::new().hash_one(0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    pub(super) fn settings(samples_per_million: u64) -> TracingSettings {
-        TracingSettings {
-            address: "127.0.0.1:1".to_owned(),
-            service_name: "etcd".to_owned(),
-            instance_id: String::new(),
-            samples_per_million,
-        }
-    }
-
-    #[tokio::test]
-    async fn calls_are_drawn_at_the_rate() {
-        let draws = |rate| {
-            let spans = Spans::open(&settings(rate)).expect("a valid address");
-            Vec::from_iter((0..10_000).map(|_| spans.draw_next()))
-        };
-        assert!(draws(0).iter().all(|next| *next == u64::MAX));
-        assert!(draws(MILLION).iter().all(|next| *next == 1));
-        let tenth = draws(MILLION / 10);
-        let calls: u64 = tenth.iter().sum();
-        assert!((93_000..107_000).contains(&calls), "{calls}");
-        // So the first call of a new connection is as likely as any other.
-        let first = tenth.iter().filter(|next| **next == 1).count();
-        assert!((700..1_300).contains(&first), "{first}");
-    }
 }

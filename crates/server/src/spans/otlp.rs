@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use prost::encoding::{WireType, encode_varint, encoded_len_varint};
+use tenet_base::varint;
 use tenet_cli::log::Field;
 
 const KIND_INTERNAL: i64 = 1;
@@ -94,59 +95,38 @@ impl Attributes<'_> {
     }
 }
 
-/// `ExportTraceServiceRequest` with the spans of one member.
-#[derive(prost::Message)]
-pub(super) struct Export {
-    #[prost(message, required, tag = "1")]
-    resource_spans: ResourceSpans,
-}
-
-/// Its fields are encoded messages.
-#[derive(prost::Message)]
-struct ResourceSpans {
-    #[prost(bytes = "vec", tag = "1")]
-    resource: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    scope_spans: Vec<u8>,
-}
-
-impl Export {
-    /// A request with encoded spans. `instance` may be empty.
-    pub(super) fn new(service: &str, instance: &str, mut spans: Vec<u8>) -> Export {
-        let mut resource = Vec::new();
-        let out = &mut resource;
-        let mut attributes = Attributes { field: 1, out };
-        attributes.text("service.name", service);
-        if !instance.is_empty() {
-            attributes.text("service.instance.id", instance);
-        }
-        message(1, &mut spans, |scope| bytes(1, b"tenet", scope));
-        let resource_spans = ResourceSpans {
-            resource,
-            scope_spans: spans,
-        };
-        Export { resource_spans }
-    }
-}
-
-/// Nearly all have one byte, for which the library's function takes several times as long.
-#[inline]
-fn varint(value: u64, out: &mut Vec<u8>) {
-    match value {
-        ..0x80 => out.push(value as u8),
-        _ => encode_varint(value, out),
-    }
+/// Appends spans of one member as an element of `ExportTraceServiceRequest.resource_spans`.
+/// `instance` may be empty.
+pub(super) fn resource_spans(
+    service: &str,
+    instance: &str,
+    out: &mut Vec<u8>,
+    spans: impl FnOnce(&mut Vec<u8>),
+) {
+    message(1, out, |out| {
+        message(1, out, |out| {
+            let mut attributes = Attributes { field: 1, out };
+            attributes.text("service.name", service);
+            if !instance.is_empty() {
+                attributes.text("service.instance.id", instance);
+            }
+        });
+        message(2, out, |out| {
+            message(1, out, |scope| bytes(1, b"tenet", scope));
+            spans(out);
+        });
+    });
 }
 
 #[inline]
 fn key(field: u32, kind: WireType, out: &mut Vec<u8>) {
-    varint(u64::from(field) << 3 | kind as u64, out);
+    varint::put(out, u64::from(field) << 3 | kind as u64);
 }
 
 #[inline]
 fn number(field: u32, value: i64, out: &mut Vec<u8>) {
     key(field, WireType::Varint, out);
-    varint(value as u64, out);
+    varint::put(out, value as u64);
 }
 
 #[inline]
@@ -158,7 +138,7 @@ fn time(field: u32, since_epoch: Duration, out: &mut Vec<u8>) {
 #[inline]
 fn bytes(field: u32, value: &[u8], out: &mut Vec<u8>) {
     key(field, WireType::LengthDelimited, out);
-    varint(value.len() as u64, out);
+    varint::put(out, value.len() as u64);
     out.extend_from_slice(value);
 }
 
