@@ -15,10 +15,11 @@ use crate::Failure;
 use crate::repo::Repo;
 
 #[derive(Clone, Copy)]
-enum Feature {
+enum Feature<'a> {
     None,
     Token,
-    Traces,
+    /// With the collector.
+    Traces(&'a Server),
     Profiles,
 }
 
@@ -27,36 +28,48 @@ const GET: &str = "range";
 /// The rate that both servers get, as a part of the highest.
 const EQUAL_RATE_PART: f64 = 0.8;
 
-const SCENARIOS: [(&str, Feature, &str); 7] = [
-    ("cost of nothing, put", Feature::None, PUT),
-    ("cost of nothing, get", Feature::None, GET),
-    ("cost of a token, put", Feature::Token, PUT),
-    ("cost of a token, get", Feature::Token, GET),
-    (
-        "cost of tracing 1 % of the calls, put",
-        Feature::Traces,
-        PUT,
-    ),
-    (
-        "cost of tracing 1 % of the calls, get",
-        Feature::Traces,
-        GET,
-    ),
-    ("cost of `--enable-pprof`, put", Feature::Profiles, PUT),
-];
-
-/// Runs all scenarios.
+/// Runs the scenarios of tokens and profiles.
 pub(super) fn costs(
     repo: &Repo,
     plain: &Contender,
     bench: &Bench,
 ) -> Result<Vec<Measured>, Failure> {
-    let collector = bench.floor().start(repo)?;
+    let scenarios = [
+        ("cost of nothing, put", Feature::None, PUT),
+        ("cost of nothing, get", Feature::None, GET),
+        ("cost of a token, put", Feature::Token, PUT),
+        ("cost of a token, get", Feature::Token, GET),
+        ("cost of `--enable-pprof`, put", Feature::Profiles, PUT),
+    ];
+    run(repo, plain, bench, &scenarios)
+}
+
+/// Runs the scenarios of tracing. Their cost is smaller, and needs more rounds.
+pub(super) fn tracing(
+    repo: &Repo,
+    plain: &Contender,
+    bench: &Bench,
+) -> Result<Vec<Measured>, Failure> {
+    let collector = bench.floor().beside_clients().start(repo)?;
+    let traces = Feature::Traces(&collector);
+    let scenarios = [
+        ("cost of tracing 1 % of the calls, put", traces, PUT),
+        ("cost of tracing 1 % of the calls, get", traces, GET),
+    ];
+    run(repo, plain, bench, &scenarios)
+}
+
+fn run(
+    repo: &Repo,
+    plain: &Contender,
+    bench: &Bench,
+    scenarios: &[(&'static str, Feature<'_>, &str)],
+) -> Result<Vec<Measured>, Failure> {
     let mut measured = Vec::new();
-    for (scenario, feature, call) in SCENARIOS {
+    for &(scenario, feature, call) in scenarios {
         let (mut fastest, mut equal) = (Vec::new(), Vec::new());
         for with_first in [true, false] {
-            let with = || start(repo, plain, bench, feature, &collector);
+            let with = || start(repo, plain, bench, feature);
             let ((with, user), without) = in_order(with_first, with, || plain.start(repo))?;
             let pair = Pair {
                 bench,
@@ -131,13 +144,12 @@ fn start(
     repo: &Repo,
     plain: &Contender,
     bench: &Bench,
-    feature: Feature,
-    collector: &Server,
+    feature: Feature<'_>,
 ) -> Result<(Server, &'static str), Failure> {
     let flags = match feature {
         Feature::None => String::new(),
         Feature::Token => return Ok((users::start(repo, plain, bench)?, users::USER)),
-        Feature::Traces => format!(
+        Feature::Traces(collector) => format!(
             "--enable-distributed-tracing --distributed-tracing-sampling-rate 10000 \
              --distributed-tracing-address {}",
             collector.endpoint

@@ -213,7 +213,8 @@ fn section(raw: &Value) -> String {
         let _ = writeln!(text, "Taken with {keys} keys (`--keys`).\n");
     }
     text += &match raw["group"].as_str() {
-        Some("costs") => costs_table(raw),
+        Some("costs") => costs_table(COSTS, raw),
+        Some("tracing") => costs_table(TRACING, raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
         Some("others") => others_table(raw),
@@ -226,13 +227,15 @@ const COSTS: &str = "\
 A server with the feature and one without run at the same time on one core, each with 8 connections x 1,000 clients over 10,000 keys, so that both have the same changes in the speed of the machine.
 In each round each of them starts first once. The first rows compare two equal servers.
 Both load generators share the other core and run as fast as they can. The one that sends a token is slower, which can make its server's batches smaller; \"at equal rates\" both send 80 % of what it reached.
-
-| scenario | more server CPU per operation, %: mean ± standard error | median |
-|---|---|---|
 ";
 
-fn costs_table(raw: &Value) -> String {
-    let mut text = COSTS.to_owned();
+const TRACING: &str = "\
+Measured like the [costs](#costs). The collector is the empty server, on the core of the load generators.
+";
+
+fn costs_table(method: &str, raw: &Value) -> String {
+    let figure = "more server CPU per operation, %: mean ± standard error";
+    let mut text = format!("{method}\n| scenario | {figure} | median |\n|---|---|---|\n");
     for (scenario, runs) in by_scenario(raw) {
         let added = || findings(&runs, "cpu_added_percent");
         let count = added().count() as f64;

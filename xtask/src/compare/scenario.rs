@@ -100,6 +100,11 @@ pub(super) const GROUPS: &[Group] = &[
         run: costs::costs,
     },
     Group {
+        name: "tracing",
+        kinds: &[Kind::Tenet],
+        run: costs::tracing,
+    },
+    Group {
         name: "threads",
         kinds: &[Kind::Tenet],
         run: threads::threads,

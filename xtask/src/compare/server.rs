@@ -51,6 +51,7 @@ impl Kind {
 pub(super) struct Contender {
     pub(super) kind: Kind,
     command: Vec<String>,
+    core: &'static str,
 }
 
 /// A running server. Dropping it stops the process and deletes its directory.
@@ -84,7 +85,19 @@ pub(super) enum End {
 impl Contender {
     /// A program that is started with these words.
     pub(super) fn new(kind: Kind, command: Vec<String>) -> Contender {
-        Contender { kind, command }
+        Contender {
+            kind,
+            command,
+            core: SERVER_CORE,
+        }
+    }
+
+    /// The same program on the core of the clients.
+    pub(super) fn beside_clients(self) -> Contender {
+        Contender {
+            core: CLIENT_CORE,
+            ..self
+        }
     }
 
     /// The same program with more flags.
@@ -165,7 +178,7 @@ impl Contender {
             source,
         })?;
         let endpoint = format!("127.0.0.1:{}", place.client);
-        let mut command = pinned(cgroup.as_ref());
+        let mut command = pinned(self.core, cgroup.as_ref());
         command.args(&self.command).stdin(Stdio::null());
         match self.kind {
             Kind::Floor => command.args(["floor", "--threads", "1", "--listen", &endpoint]),
@@ -208,10 +221,10 @@ fn places(count: usize) -> Result<Vec<Place>, Failure> {
     Ok(places)
 }
 
-/// A command that starts a program on the server's core, and in a cgroup if there is one. Each
-/// program in the chain replaces itself with the next.
-fn pinned(cgroup: Option<&Cgroup>) -> Command {
-    let taskset = ["taskset", "-c", SERVER_CORE];
+/// A command that starts a program on a core, and in a cgroup if there is one. Each program
+/// in the chain replaces itself with the next.
+fn pinned(core: &str, cgroup: Option<&Cgroup>) -> Command {
+    let taskset = ["taskset", "-c", core];
     let Some(cgroup) = cgroup else {
         let mut command = Command::new(taskset[0]);
         command.args(&taskset[1..]);
