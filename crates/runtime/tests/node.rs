@@ -5,6 +5,8 @@ mod long;
 #[path = "node/snapshots.rs"]
 mod snapshots;
 
+use nix::libc::{O_DIRECT, O_WRONLY};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
@@ -79,6 +81,34 @@ async fn what_was_written_is_there_after_a_restart() {
     let again = node.hash_kv(HashKvRequest { revision: 0 }).await.unwrap();
     assert_eq!((again.hash, again.hash_revision), (hash.hash, 102));
     assert_eq!(node.header().raft_term, term + 1);
+    node.stop().await;
+}
+
+/// Whether this process has a file below `dir` open for direct writes.
+fn writes_directly(dir: &Path) -> bool {
+    let mut open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+    open.any(|fd| {
+        let info = Path::new("/proc/self/fdinfo").join(fd.file_name());
+        let info = std::fs::read_to_string(info).unwrap_or_default();
+        let flags = info.lines().find_map(|line| line.strip_prefix("flags:\t"));
+        let flags = i32::from_str_radix(flags.unwrap_or("0"), 8).unwrap();
+        std::fs::read_link(fd.path()).is_ok_and(|file| file.starts_with(dir))
+            && flags & O_DIRECT != 0
+            && flags & O_WRONLY != 0
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_is_written_directly_where_the_file_system_can() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = temporary.path().canonicalize().unwrap();
+    let mut direct = std::fs::OpenOptions::new();
+    direct.write(true).create(true).custom_flags(O_DIRECT);
+    let can = direct.open(dir.join("probe")).is_ok();
+    let node = start(&options(&dir)).unwrap();
+    node.ready().await;
+    node.put(put("k", "v"), &AuthInfo::Member).await.unwrap();
+    assert_eq!(writes_directly(&dir.join("data/member/wal")), can);
     node.stop().await;
 }
 

@@ -181,6 +181,36 @@ mod tests {
     }
 
     #[test]
+    fn a_write_that_is_rejected_for_its_alignment_goes_through_the_cache() {
+        let dir = tempfile::tempdir().unwrap();
+        let full = dir.path().join("segment");
+        std::fs::write(&full, vec![0; 2 * DIRECT_BYTES]).unwrap();
+        let file = OpenOptions::new().write(true).open(&full).unwrap();
+        let mut segment = OpenSegment::direct(FilePath::new("segment"), &full, 0).unwrap();
+        segment.append(&file, b"first").unwrap();
+        if let Some(direct) = &mut segment.direct {
+            let at = direct.aligned;
+            direct.buffer.copy_within(at..at + DIRECT_BYTES, at + 1);
+            direct.aligned += 1;
+            // Some file systems take any alignment.
+            let is_rejected = direct
+                .file
+                .write_at(&direct.buffer[at + 1..][..DIRECT_BYTES], 0)
+                .is_err();
+            segment.append(&file, b", ").unwrap();
+            assert_eq!(segment.direct.is_none(), is_rejected);
+        } else {
+            segment.append(&file, b", ").unwrap();
+        }
+        segment.append(&file, b"second").unwrap();
+        assert!(
+            std::fs::read(&full)
+                .unwrap()
+                .starts_with(b"first, second\0")
+        );
+    }
+
+    #[test]
     fn direct_appends_of_any_length_leave_what_plain_ones_would() {
         let dir = tempfile::tempdir().unwrap();
         let (full, mut rng) = (dir.path().join("segment"), SplitMix64::new(1));
