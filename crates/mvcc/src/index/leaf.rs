@@ -300,11 +300,16 @@ impl Leaf {
     /// Writes `key` in place, and returns the new entry. `None` if the key is not alive, or there is no
     /// space. The leaf must be the one for the head of the key.
     pub(super) fn overwrite(&self, key: &[u8], rev: Rev) -> Option<Entry> {
-        let head = self.find(self.keys.find(key).ok()?, Rev::MAX, Rev::MAX)?;
+        let head = &self.entries[self.start_of(self.keys.find(key).ok()?)];
+        let (mut all, mut own) = (0, 0);
+        for one in self.overwrites.up_to(Rev::MAX) {
+            all += 1;
+            own += usize::from(one.key == head.key);
+        }
         let is_added = !head.tombstone
-            && self.len() < LEAF_ENTRIES_MAX
-            && self.overwrites.push(Overwrite { rev, key: head.key });
-        is_added.then(|| head.overwritten(rev, 1))
+            && self.entries.len() + all < LEAF_ENTRIES_MAX
+            && self.overwrites.set(all, Overwrite { rev, key: head.key });
+        is_added.then(|| head.overwritten(rev, own + 1))
     }
 
     pub(super) fn key_of(&self, at: usize) -> KeyRef<'_> {

@@ -67,10 +67,11 @@ impl Overwrites {
         self.up_to(Rev::MAX).count()
     }
 
-    /// Adds the newest. Returns false if it does not fit. Only the writer may call it.
+    /// Adds the newest, after `count` others. Returns false if it does not fit. Only the writer may call it.
     #[inline]
-    pub(super) fn push(&self, overwrite: Overwrite) -> bool {
-        let Some((free, word)) = self.0.get(self.count()).zip(overwrite.to_word()) else {
+    pub(super) fn set(&self, count: usize, overwrite: Overwrite) -> bool {
+        debug_assert_eq!(count, self.count());
+        let Some((free, word)) = self.0.get(count).zip(overwrite.to_word()) else {
             return false;
         };
         free.store(word, Ordering::Relaxed);
@@ -91,11 +92,11 @@ mod tests {
     fn only_what_fits_into_a_word_is_added() {
         let overwrites = Overwrites::default();
         for large in [at(1 << 48, 0, 0), at(2, 256, 0), at(2, 0, 256), at(0, 0, 0)] {
-            assert!(!overwrites.push(large), "{large:?}");
+            assert!(!overwrites.set(0, large), "{large:?}");
         }
         let added = [at(2, 0, 0), at(2, 1, 7), at((1 << 48) - 1, 255, 255)];
-        assert!(added.iter().all(|one| overwrites.push(*one)));
-        assert!(!overwrites.push(at(3, 0, 0)), "all words are used");
+        assert!((0..3).all(|count| overwrites.set(count, added[count])));
+        assert!(!overwrites.set(3, at(3, 0, 0)), "all words are used");
         assert_eq!(Vec::from_iter(overwrites.up_to(Rev::MAX)), added);
         assert_eq!(Vec::from_iter(overwrites.up_to(Rev::new(2, 0))), added[..1]);
     }
