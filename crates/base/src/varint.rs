@@ -17,6 +17,14 @@ pub fn put(out: &mut Vec<u8>, mut value: u64) {
 /// not in its shortest form.
 #[inline]
 pub fn take(data: &mut &[u8]) -> Option<u64> {
+    if let [byte @ ..0x80, rest @ ..] = *data {
+        *data = rest;
+        return Some(u64::from(*byte));
+    }
+    take_long(data)
+}
+
+fn take_long(data: &mut &[u8]) -> Option<u64> {
     let mut value = 0u64;
     for at in 0..LEN_MAX {
         let byte = *data.get(at)?;

@@ -15,7 +15,7 @@ use std::cmp::Ordering;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::incidents::{Incident, planted};
 use tenet_store::chunk::{Chunk, ChunkReader};
-use tenet_store::{Cut, Opened, ReadError, Record, RecordSet, Rev, View, varint};
+use tenet_store::{Cut, Opened, Place, ReadError, Record, RecordSet, Rev, View, varint};
 
 /// Bytes of the file per read.
 const READ_BYTES: usize = 1024 * 1024;
@@ -147,8 +147,11 @@ struct Reading<'a> {
     builder: Builder,
     /// The records that the index names.
     live: RecordSet,
+    /// Those that it names as tombstones.
+    tombstones: RecordSet,
     last_key: Vec<u8>,
     last_rev: Rev,
+    last_place: Option<Place>,
     entries: u64,
 }
 
@@ -170,6 +173,7 @@ impl<'a> Cursor<'a> {
         self.end - self.rest.len() as u64
     }
 
+    #[inline]
     fn number(&mut self) -> Option<u64> {
         varint::take(&mut self.rest)
     }
@@ -184,6 +188,10 @@ impl<'a> Cursor<'a> {
         self.rest = rest;
         Some(bytes)
     }
+}
+
+fn mismatch(rev: Rev) -> String {
+    format!("entry {rev} does not match its record")
 }
 
 fn damaged(path: &FilePath, offset: u64, reason: impl Into<String>) -> ReadError {
@@ -207,8 +215,10 @@ impl<'a> Reading<'a> {
             },
             builder: Builder::default(),
             live: RecordSet::default(),
+            tombstones: RecordSet::default(),
             last_key: Vec::new(),
             last_rev: Rev::MAX,
+            last_place: None,
             entries: 0,
         }
     }
@@ -285,7 +295,8 @@ impl<'a> Reading<'a> {
 
     fn entry(&mut self, key: &[u8], entry: Entry) -> Result<(), String> {
         let rev = entry.rev();
-        let ordered = match self.last_key.as_slice().cmp(key) {
+        let order = self.last_key.as_slice().cmp(key);
+        let ordered = match order {
             Ordering::Less => true,
             Ordering::Equal => rev < self.last_rev,
             Ordering::Greater => false,
@@ -299,18 +310,21 @@ impl<'a> Reading<'a> {
                 self.head.revision
             ));
         }
-        let Some(info) = self.view.info(rev) else {
+        let Some(place) = self.view.place_near(rev, self.last_place) else {
             return Err(format!("entry {rev} names a record that the store lacks"));
         };
-        if info.tombstone != entry.tombstone || !self.live.insert(info.place) {
-            return Err(format!("entry {rev} does not match its record"));
+        if !self.live.insert(place) {
+            return Err(mismatch(rev));
+        }
+        if entry.tombstone {
+            self.tombstones.insert(place);
         }
         self.builder.push(key, entry);
-        if self.last_key != key {
+        if order.is_ne() {
             self.last_key.clear();
             self.last_key.extend_from_slice(key);
         }
-        self.last_rev = rev;
+        (self.last_rev, self.last_place) = (rev, Some(place));
         self.entries += 1;
         Ok(())
     }
@@ -322,6 +336,15 @@ impl<'a> Reading<'a> {
                 "the end says {entries} entries, but there are {}",
                 self.entries
             ));
+        }
+        // In the order of the records. In that of the keys, each would miss the cache.
+        let mut records = self.view.scan_infos(Rev::MIN);
+        let wrong = records.find(|record| {
+            record.tombstone != self.tombstones.contains(record.place)
+                && self.live.contains(record.place)
+        });
+        if let Some(wrong) = wrong {
+            return Err(mismatch(wrong.rev));
         }
         self.stage = Stage::Done;
         Ok(())

@@ -92,8 +92,12 @@ impl Directory {
     }
 
     /// The position of the record at `rev`.
+    #[inline]
     pub(crate) fn find(&self, rev: Rev) -> Option<usize> {
-        let at = self.lower_bound(rev);
+        let at = match self.distances.is_empty() {
+            true => usize::try_from(rev.main.checked_sub(self.first.main)?).ok()?,
+            false => self.lower_bound(rev),
+        };
         (at < self.len() && self.rev(at) == rev).then_some(at)
     }
 

@@ -11,6 +11,7 @@ pub struct RecordSet {
 
 impl RecordSet {
     /// Adds a place. Returns whether it was new.
+    #[inline]
     pub fn insert(&mut self, place: Place) -> bool {
         let (word, bit) = (place.slot as usize / 64, 1 << (place.slot % 64));
         let segment = place.segment as usize;
@@ -28,6 +29,7 @@ impl RecordSet {
     }
 
     /// Whether the set has this place.
+    #[inline]
     #[must_use]
     pub fn contains(&self, place: Place) -> bool {
         self.segments

@@ -22,6 +22,7 @@ impl Rev {
 
     /// The revision (`main`, `sub`).
     #[must_use]
+    #[inline]
     pub const fn new(main: i64, sub: u32) -> Rev {
         Rev { main, sub }
     }

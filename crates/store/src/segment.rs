@@ -260,6 +260,7 @@ impl Segment {
         at..end
     }
 
+    #[inline]
     pub(crate) fn info(&self, segment: usize, at: usize) -> RecordInfo {
         RecordInfo {
             rev: self.directory.rev(at),

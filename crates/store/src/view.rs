@@ -1,6 +1,6 @@
 //! The readers' side of the store: an immutable list of segments.
 
-use crate::segment::{Block, Record, RecordInfo, Segment};
+use crate::segment::{Block, Place, Record, RecordInfo, Segment};
 use crate::{ReadError, ReadMode, Records, Rev};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -47,8 +47,10 @@ impl View {
             Some(first) if first.first <= rev => (&self.tail, self.sealed.len()),
             _ => (&self.sealed, 0),
         };
-        let after = list.partition_point(|placed| placed.first <= rev);
-        Some(base + after.checked_sub(1)?)
+        // A search by one number has no branches. Only a transaction that spans segments steps back.
+        let after = list.partition_point(|placed| placed.first.main <= rev.main);
+        let at = list[..after].iter().rposition(|placed| placed.first <= rev);
+        Some(base + at?)
     }
 
     fn segment(&self, number: usize) -> Option<&Arc<Segment>> {
@@ -87,6 +89,21 @@ impl View {
     pub fn info(&self, rev: Rev) -> Option<RecordInfo> {
         let (number, at) = self.place(rev)?;
         Some(self.segment(number)?.info(number, at))
+    }
+
+    /// The place of the record at `rev`. The segment of `near` is tried first.
+    #[inline]
+    #[must_use]
+    pub fn place_near(&self, rev: Rev, near: Option<Place>) -> Option<Place> {
+        let beside = near.and_then(|near| {
+            let number = near.segment as usize;
+            Some((number, self.segment(number)?.directory().find(rev)?))
+        });
+        let (number, at) = beside.or_else(|| self.place(rev))?;
+        Some(Place {
+            segment: number as u32,
+            slot: at as u32,
+        })
     }
 
     /// Reads the record at `rev`.

@@ -117,14 +117,7 @@ impl Collector {
     }
 
     /// Moves the group into the body, unless that gets too long.
-    fn encode(
-        &self,
-        Waiting {
-            group,
-            body,
-            ..
-        }: &mut Waiting,
-    ) {
+    fn encode(&self, Waiting { group, body, .. }: &mut Waiting) {
         if group.is_empty() {
             return;
         }
