@@ -5,6 +5,7 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -17,6 +18,7 @@ use tenet_api::TracedCall;
 use tenet_base::limits::{
     SPANS_GROUP_CALLS, SPANS_GROUPED_REQUEST_BYTES_MAX, SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX,
 };
+use tokio::runtime;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tonic::body::Body;
@@ -45,7 +47,6 @@ const CLOSE: Duration = Duration::from_secs(1);
 /// The way to a collector.
 #[derive(Debug)]
 pub(super) struct Collector {
-    channel: Channel,
     headers: HeaderMap,
     settings: TracingSettings,
     waiting: Mutex<Waiting>,
@@ -79,25 +80,33 @@ impl Waiting {
 }
 
 impl Collector {
-    /// Starts the task that sends. It connects when there is something to send.
+    /// Starts the thread that sends. It connects when there is something to send.
+    ///
+    /// It has a heap of its own. In that of a worker, the small blocks of its connection would have
+    /// the effect that [`Waiting::copy`] avoids.
     pub(super) fn open(settings: &TracingSettings) -> Result<Arc<Collector>, String> {
         let endpoint = Endpoint::from_shared(format!("http://{}", settings.address))
             .map_err(|error| format!("--distributed-tracing-address: {error}: give HOST:PORT"))?;
+        let failed = |error| format!("cannot start the thread that sends spans: {error}");
+        let runtime = runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(failed)?;
+        let collector = Arc::new(Collector::new(settings));
+        let sending = Arc::clone(&collector);
+        let thread = thread::Builder::new().name("spans".to_owned());
+        let started = thread.spawn(move || runtime.block_on(sending.run(endpoint)));
+        started.map(|_| collector).map_err(failed)
+    }
+
+    fn new(settings: &TracingSettings) -> Collector {
         let given = HEADERS.iter().find_map(|name| std::env::var(name).ok());
-        let collector = Arc::new(Collector {
-            channel: endpoint
-                .connect_timeout(REQUEST)
-                .timeout(REQUEST)
-                .connect_lazy(),
+        Collector {
             headers: headers(&given.unwrap_or_default()),
             settings: settings.clone(),
             waiting: Mutex::default(),
             full: Notify::new(),
             stop: Notify::new(),
             stopped: Notify::new(),
-        });
-        tokio::spawn(Arc::clone(&collector).run());
-        Ok(collector)
+        }
     }
 
     /// Queues a call.
@@ -139,7 +148,9 @@ impl Collector {
         let _ = timeout(CLOSE, self.stopped.notified()).await;
     }
 
-    async fn run(self: Arc<Self>) {
+    async fn run(&self, endpoint: Endpoint) {
+        let endpoint = endpoint.connect_timeout(REQUEST).timeout(REQUEST);
+        let mut channel = endpoint.connect_lazy();
         let (mut is_stopping, mut is_failing) = (false, false);
         let mut spare = Vec::new();
         while !is_stopping {
@@ -152,7 +163,7 @@ impl Collector {
                 continue;
             }
             let body = Bytes::from(spare);
-            let error = self.send(body.clone()).await.err();
+            let error = self.send(&mut channel, body.clone()).await.err();
             spare = body.into();
             if let Some(error) = error.as_ref().filter(|_| !is_failing) {
                 tracing::warn!(
@@ -177,7 +188,7 @@ impl Collector {
         }
     }
 
-    async fn send(&self, body: Bytes) -> Result<(), Status> {
+    async fn send(&self, channel: &mut Channel, body: Bytes) -> Result<(), Status> {
         let mut request = Request::new(Body::new(Full::new(body)));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(EXPORT);
@@ -185,7 +196,6 @@ impl Collector {
         headers.clone_from(&self.headers);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         headers.insert(TE, HeaderValue::from_static("trailers"));
-        let mut channel = self.channel.clone();
         let failed = |error| Status::from_error(Box::new(error));
         poll_fn(|cx| channel.poll_ready(cx)).await.map_err(failed)?;
         let (head, rest) = channel.call(request).await.map_err(failed)?.into_parts();
@@ -251,14 +261,13 @@ mod tests {
         }
     }
 
-    fn collector(address: &str) -> Arc<Collector> {
-        let settings = TracingSettings {
-            address: address.to_owned(),
+    fn collector() -> Collector {
+        Collector::new(&TracingSettings {
+            address: "127.0.0.1:1".to_owned(),
             service_name: "etcd".to_owned(),
             instance_id: String::new(),
             samples_per_million: 0,
-        };
-        Collector::open(&settings).unwrap()
+        })
     }
 
     fn next_body(collector: &Collector) -> Vec<u8> {
@@ -267,9 +276,9 @@ mod tests {
         body
     }
 
-    #[tokio::test]
-    async fn a_short_call_waits_for_its_group_until_the_next_request() {
-        let collector = collector("127.0.0.1:1");
+    #[test]
+    fn a_short_call_waits_for_its_group_until_the_next_request() {
+        let collector = collector();
         collector.add(traced(SPANS_GROUPED_REQUEST_BYTES_MAX));
         assert!(collector.waiting.lock().group.is_empty() && !next_body(&collector).is_empty());
         collector.add(traced(1));
@@ -277,9 +286,9 @@ mod tests {
         assert!(next_body(&collector).is_empty());
     }
 
-    #[tokio::test]
-    async fn spans_that_are_not_sent_have_a_limit() {
-        let collector = collector("127.0.0.1:1");
+    #[test]
+    fn spans_that_are_not_sent_have_a_limit() {
+        let collector = collector();
         let add_group = || (0..SPANS_GROUP_CALLS).for_each(|_| collector.add(traced(1_000)));
         add_group();
         let group_bytes = next_body(&collector).len() - PREFIX.len();

@@ -25,10 +25,10 @@ pub(crate) struct Spans {
 }
 
 impl Spans {
-    /// Opens the way to the collector. To be called within the runtime.
+    /// Opens the way to the collector.
     ///
     /// # Errors
-    /// If the address is invalid.
+    /// If the address is invalid, or no thread can be started.
     pub(crate) fn open(settings: &TracingSettings) -> Result<Spans, String> {
         Ok(Spans {
             collector: Collector::open(settings)?,
