@@ -137,7 +137,12 @@ fn no_value_of_any_flag_panics() {
         "/dev/null/x",
     ];
     // These flags would open or create files.
-    let skipped = [&flags::logging::LOG_OUTPUTS, &flags::CONFIG_FILE].map(|flag| flag.name);
+    let skipped = [
+        &flags::logging::LOG_OUTPUTS,
+        &flags::logging::AUDIT_LOG,
+        &flags::CONFIG_FILE,
+    ]
+    .map(|flag| flag.name);
     for flag in all_flags().filter(|flag| !skipped.contains(&flag.name)) {
         for text in texts {
             let arg = format!("--{}={text}", flag.name);
