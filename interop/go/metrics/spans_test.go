@@ -15,7 +15,9 @@ import (
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	trace "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"tenet.test/interop/server"
 )
@@ -51,28 +53,33 @@ const (
 	clientID = "00f067aa0ba902b7"
 )
 
+// tracedBy starts a server that sends its spans to a collector.
+func tracedBy(t *testing.T, binary string, spans collector.TraceServiceServer, flags ...string) *server.Server {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	serving := grpc.NewServer()
+	collector.RegisterTraceServiceServer(serving, spans)
+	go serving.Serve(listener)
+	t.Cleanup(serving.Stop)
+	flags = append(flags, "--enable-distributed-tracing=true", "--distributed-tracing-address", listener.Addr().String())
+	s, err := server.Start(server.Options{Binary: binary, Folder: t.TempDir(), Flags: flags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Stop() })
+	return s
+}
+
 // spansOf returns the spans of requests of one client, whose trace is sampled. A request without a
 // trace, and one whose trace is not sampled, must leave none.
 func spansOf(t *testing.T, binary string) []string {
 	t.Helper()
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "tenant=a%20b")
-	began := uint64(time.Now().UnixNano())
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	spans, serving := &receiver{}, grpc.NewServer()
-	collector.RegisterTraceServiceServer(serving, spans)
-	go serving.Serve(listener)
-	t.Cleanup(serving.Stop)
-	s, err := server.Start(server.Options{Binary: binary, Folder: t.TempDir(), Flags: []string{
-		"--enable-distributed-tracing=true", "--distributed-tracing-address", listener.Addr().String(),
-		"--distributed-tracing-service-name", "store",
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Stop() })
+	began, spans := uint64(time.Now().UnixNano()), &receiver{}
+	s := tracedBy(t, binary, spans, "--distributed-tracing-service-name", "store")
 	kv := pb.NewKVClient(server.RawOf(t, s))
 	put := &pb.PutRequest{Key: []byte(strings.Repeat("key", 100)), Value: []byte("secret")}
 	within := func(flags string) context.Context {
@@ -123,6 +130,36 @@ func spansOf(t *testing.T, binary string) []string {
 	}
 	slices.Sort(described)
 	return described
+}
+
+// refuser is a collector that takes nothing.
+type refuser struct {
+	collector.UnimplementedTraceServiceServer
+}
+
+func (refuser) Export(context.Context, *collector.ExportTraceServiceRequest) (*collector.ExportTraceServiceResponse, error) {
+	return nil, status.Error(codes.Unauthenticated, "unknown tenant")
+}
+
+func TestOnlyACollectorThatRefusesSpansIsLogged(t *testing.T) {
+	binary, err := server.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for refuses, spans := range map[bool]collector.TraceServiceServer{false: &receiver{}, true: refuser{}} {
+		s := tracedBy(t, binary, spans, "--distributed-tracing-sampling-rate", "1000000")
+		if _, err := pb.NewKVClient(server.RawOf(t, s)).Put(t.Context(), &pb.PutRequest{Key: []byte("key")}); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{"failed to send spans", "unknown tenant"} {
+			if strings.Contains(s.Log(), text) != refuses {
+				t.Errorf("%q, with a collector that refuses (%v):\n%s", text, refuses, s.Log())
+			}
+		}
+	}
 }
 
 func TestTracesHaveTheSpansOfEtcd(t *testing.T) {

@@ -1,7 +1,7 @@
 //! Gathers traced calls, encodes their spans and sends them to the collector, one request at a time.
 //!
 //! A collector that is slow or gone loses spans, and delays no call. Two buffers take turns as the
-//! body of the request, because the page faults of a new one cost more than to encode its spans.
+//! body of the request, since a new one would cost page faults each time.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -87,14 +87,15 @@ impl Collector {
     pub(super) fn open(settings: &TracingSettings) -> Result<Arc<Collector>, String> {
         let endpoint = Endpoint::from_shared(format!("http://{}", settings.address))
             .map_err(|error| format!("--distributed-tracing-address: {error}: give HOST:PORT"))?;
-        let failed = |error| format!("cannot start the thread that sends spans: {error}");
-        let runtime = runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(failed)?;
         let collector = Arc::new(Collector::new(settings));
         let sending = Arc::clone(&collector);
-        let thread = thread::Builder::new().name("spans".to_owned());
-        let started = thread.spawn(move || runtime.block_on(sending.run(endpoint)));
-        started.map(|_| collector).map_err(failed)
+        let send = move || match runtime::Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => runtime.block_on(sending.run(endpoint)),
+            Err(error) => tracing::error!(%error, "failed to start sending spans"),
+        };
+        let started = thread::Builder::new().name("spans".to_owned()).spawn(send);
+        started.map_err(|error| format!("cannot start the thread that sends spans: {error}"))?;
+        Ok(collector)
     }
 
     fn new(settings: &TracingSettings) -> Collector {
