@@ -263,12 +263,7 @@ mod tests {
     }
 
     fn collector() -> Collector {
-        Collector::new(&TracingSettings {
-            address: "127.0.0.1:1".to_owned(),
-            service_name: "etcd".to_owned(),
-            instance_id: String::new(),
-            samples_per_million: 0,
-        })
+        Collector::new(&crate::spans::tests::settings(0))
     }
 
     fn next_body(collector: &Collector) -> Vec<u8> {

@@ -130,3 +130,31 @@ fn seed() -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
     RandomState::new().hash_one(0)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    pub(super) fn settings(samples_per_million: u64) -> TracingSettings {
+        TracingSettings {
+            address: "127.0.0.1:1".to_owned(),
+            service_name: "etcd".to_owned(),
+            instance_id: String::new(),
+            samples_per_million,
+        }
+    }
+
+    #[test]
+    fn the_rate_is_a_share_of_a_million() {
+        let share = |rate| {
+            Spans::open(&settings(rate))
+                .expect("a valid address")
+                .share()
+        };
+        let rates = [0, 10_000, MILLION, 2 * MILLION];
+        assert_eq!(
+            rates.map(|rate| share(rate).to_string()),
+            ["0", "0.01", "1", "1"]
+        );
+    }
+}

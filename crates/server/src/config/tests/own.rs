@@ -137,15 +137,16 @@ fn no_value_of_any_flag_panics() {
         "/dev/null/x",
     ];
     // These flags would open or create files.
-    let skipped = [
-        &flags::logging::LOG_OUTPUTS,
-        &flags::logging::AUDIT_LOG,
-        &flags::CONFIG_FILE,
-    ]
-    .map(|flag| flag.name);
+    let skipped = [&flags::logging::LOG_OUTPUTS, &flags::CONFIG_FILE].map(|flag| flag.name);
+    let dir = tempfile::tempdir().expect("a directory");
     for flag in all_flags().filter(|flag| !skipped.contains(&flag.name)) {
         for text in texts {
-            let arg = format!("--{}={text}", flag.name);
+            // The check of this flag creates its file.
+            let is_file = flag.name == flags::logging::AUDIT_LOG.name && !text.is_empty();
+            let arg = match is_file {
+                true => format!("--{}={}", flag.name, dir.path().join(text).display()),
+                false => format!("--{}={text}", flag.name),
+            };
             match invoke(&[&arg]) {
                 Ok(config) => {
                     let _ = (config.start_entry(false), config.bootstrap());
