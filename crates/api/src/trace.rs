@@ -101,7 +101,7 @@ impl Sampler {
 }
 
 /// Numbers for the calls of a connection. They begin at random and advance by the golden ratio, so
-/// they are spread evenly, also over the calls of any cycle that a client repeats.
+/// they are spread evenly, also over the calls of a short cycle that a client repeats.
 #[derive(Debug)]
 pub(crate) struct Draws(AtomicU32);
 
