@@ -440,11 +440,11 @@ pub const TIMELINE_MINUTES_MAX: usize = 7 * 24 * 60;
 
 /// Users whose denied requests are counted.
 pub const DENIED_USERS_MAX: usize = 1_000;
-/// Addresses with wrong passwords that are remembered.
+/// Addresses whose logins are queued, and whose wrong passwords are remembered.
 pub const FAILING_ADDRESSES_MAX: usize = 10_000;
-/// Passwords from one such address that wait to be checked; further ones are rejected.
+/// Passwords from one address that is slowed down that wait to be checked; further ones are rejected.
 pub const FAILED_LOGINS_WAITING_MAX: usize = 100;
-/// Passwords that wait to be hashed; further ones are rejected.
+/// Passwords that wait to be hashed, and those of one address that wait before them; further ones are rejected.
 pub const PASSWORDS_WAITING_MAX: usize = 10_000;
 /// Results of password checks that are remembered.
 pub const PASSWORDS_CHECKED_MAX: usize = 20_000;

@@ -1,5 +1,6 @@
 // Package auth compares the signed tokens (JWT) of the server under test with those of etcd: both
-// run with the same keys, and each must accept and reject what the other does.
+// run with the same keys, and each must accept and reject what the other does. It also tests that
+// wrong passwords do not hold up others.
 //
 // ETCD is the path of etcd.
 package auth
@@ -51,12 +52,12 @@ func binaries(t *testing.T) map[string]string {
 
 // start starts a server with the given --auth-token, creates users and enables authentication. The
 // auth revision is then the same on each server.
-func start(t *testing.T, name, token string) *side {
+func start(t *testing.T, name, token string, flags ...string) *side {
 	t.Helper()
 	s, err := server.Start(server.Options{
 		Binary: binaries(t)[name],
 		Folder: t.TempDir(),
-		Flags:  []string{"--auth-token", token, "--bcrypt-cost", "4"},
+		Flags:  append([]string{"--auth-token", token, "--bcrypt-cost", "4"}, flags...),
 	})
 	if err != nil {
 		t.Fatal(err)

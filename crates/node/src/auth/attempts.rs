@@ -1,14 +1,17 @@
 //! Slows down addresses from which wrong passwords come.
 //!
-//! An address may fail some times at once. After that its attempts are checked one by one, with a
-//! pause that grows with each failure and shrinks as time passes. Attempts from other addresses are
-//! not affected.
+//! An address has as many passwords checked at once as there are threads for it. Its other attempts
+//! wait here, so a burst does not stand before the passwords of other addresses, and is slowed down
+//! as soon as its first ones have failed.
+//!
+//! An address may fail some times. After that its attempts are checked one by one, with a pause that
+//! grows with each failure and shrinks as time passes. Attempts from other addresses are not affected.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits::{FAILED_LOGINS_WAITING_MAX, FAILING_ADDRESSES_MAX};
+use tenet_base::limits::{FAILED_LOGINS_WAITING_MAX, FAILING_ADDRESSES_MAX, PASSWORDS_WAITING_MAX};
 use tenet_proto::ApiError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
@@ -27,7 +30,9 @@ const FORGET_AFTER: Duration = Duration::from_secs(10);
 struct Address {
     failures: u32,
     last: Instant,
-    /// Lets one attempt pass at a time. Each that waits or runs holds a reference.
+    /// The queue of all its attempts. Each that waits or runs holds a reference.
+    places: Arc<Semaphore>,
+    /// The queue that follows it while the address is slowed down, with one place.
     turn: Arc<Semaphore>,
 }
 
@@ -38,87 +43,238 @@ impl Address {
         self.failures
             .saturating_sub(u32::try_from(forgotten).unwrap_or(u32::MAX))
     }
+
+    fn fail(&mut self, now: Instant) {
+        self.failures = self.failures(now) + 1;
+        self.last = now;
+    }
+
+    /// The pause before its next attempt, if it is slowed down.
+    fn pause(&self, now: Instant) -> Option<Duration> {
+        let excess = self.failures(now).checked_sub(FREE_FAILURES + 1)?;
+        Some((PAUSE * 2_u32.pow(excess.min(10))).min(PAUSE_MAX))
+    }
 }
 
-/// The addresses with recent failures.
-#[derive(Debug, Default)]
-pub(super) struct Attempts(Mutex<HashMap<Box<str>, Address>>);
+/// The addresses with recent attempts.
+#[derive(Debug)]
+pub(super) struct Attempts {
+    /// Passwords of one address that are checked at the same time.
+    at_once: usize,
+    addresses: Mutex<HashMap<Box<str>, Arc<Mutex<Address>>>>,
+}
 
 impl Attempts {
-    /// Waits until a password from this address may be checked. The next one from a slowed address
-    /// waits until the permit is dropped.
+    pub(super) fn new(at_once: usize) -> Self {
+        Attempts {
+            at_once,
+            addresses: Mutex::default(),
+        }
+    }
+
+    /// Whether a password from this address is right: as `known` says, or else `verify` in its turn.
     ///
     /// # Errors
-    /// If too many wait already.
-    pub(super) async fn turn(
+    /// If too many wait already, or that of `verify`.
+    pub(super) async fn check(
         &self,
         address: &str,
-    ) -> Result<Option<OwnedSemaphorePermit>, ApiError> {
-        let Some((turn, pause)) = self.slowed(address) else {
-            return Ok(None);
-        };
-        if Arc::strong_count(&turn) > FAILED_LOGINS_WAITING_MAX {
-            return Err(ApiError::RequestTooManyRequests);
+        known: impl Fn() -> Option<bool>,
+        verify: impl Future<Output = Result<bool, ApiError>> + Send + 'static,
+    ) -> Result<bool, ApiError> {
+        if let Some(right) = known() {
+            return Ok(right);
         }
-        let permit = turn.acquire_owned().await;
-        tokio::time::sleep(pause).await;
-        Ok(permit.ok())
+        let address = self.address(address);
+        let places = Arc::clone(&address.lock().places);
+        let mut place = wait(places, PASSWORDS_WAITING_MAX).await?;
+        let pause = || address.lock().pause(Instant::now());
+        if pause().is_some() && known().is_none() {
+            drop(place);
+            let turn = Arc::clone(&address.lock().turn);
+            place = wait(turn, FAILED_LOGINS_WAITING_MAX).await?;
+        }
+        // An attempt that stood before this one may have had the same password.
+        if let Some(right) = known() {
+            return Ok(right);
+        }
+        if let Some(pause) = pause() {
+            tokio::time::sleep(pause).await;
+        }
+        // In a task, so that the attempt keeps its place and counts though its client gives up.
+        let verdict = tokio::spawn(async move {
+            let right = verify.await?;
+            if !right {
+                address.lock().fail(Instant::now());
+            }
+            drop(place);
+            Ok(right)
+        });
+        verdict.await.map_err(|_| ApiError::Stopped)?
     }
 
-    /// The queue of a slowed address, and the pause before its next attempt.
-    fn slowed(&self, address: &str) -> Option<(Arc<Semaphore>, Duration)> {
-        let addresses = self.0.lock();
-        let known = addresses.get(address)?;
-        let failures = known.failures(Instant::now());
-        let excess = failures.checked_sub(FREE_FAILURES + 1)?;
-        let pause = PAUSE * 2_u32.pow(excess.min(10));
-        Some((Arc::clone(&known.turn), pause.min(PAUSE_MAX)))
-    }
-
-    /// Counts a wrong password.
-    pub(super) fn failed(&self, address: &str) {
+    /// What is known of an address. One for which there is no room is new at each attempt.
+    fn address(&self, name: &str) -> Arc<Mutex<Address>> {
         let now = Instant::now();
-        let mut addresses = self.0.lock();
+        let mut addresses = self.addresses.lock();
+        if let Some(known) = addresses.get(name) {
+            return Arc::clone(known);
+        }
         if addresses.len() >= FAILING_ADDRESSES_MAX {
-            addresses.retain(|_, known| known.failures(now) > 0);
+            addresses.retain(|_, old| Arc::strong_count(old) > 1 || old.lock().failures(now) > 0);
         }
-        if addresses.len() >= FAILING_ADDRESSES_MAX && !addresses.contains_key(address) {
-            return;
-        }
-        let known = addresses.entry(address.into()).or_insert_with(|| Address {
+        let address = Arc::new(Mutex::new(Address {
             failures: 0,
             last: now,
+            places: Arc::new(Semaphore::new(self.at_once)),
             turn: Arc::new(Semaphore::new(1)),
-        });
-        known.failures = known.failures(now) + 1;
-        known.last = now;
+        }));
+        if addresses.len() < FAILING_ADDRESSES_MAX {
+            addresses.insert(name.into(), Arc::clone(&address));
+        }
+        address
     }
+}
+
+/// Waits for a place, unless `limit` others wait or have one.
+async fn wait(queue: Arc<Semaphore>, limit: usize) -> Result<OwnedSemaphorePermit, ApiError> {
+    // One reference is that of the address.
+    if Arc::strong_count(&queue) - 1 > limit {
+        return Err(ApiError::RequestTooManyRequests);
+    }
+    queue.acquire_owned().await.map_err(|_| ApiError::Stopped)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::atomic::{AtomicU32, Ordering};
+    use tokio::task::JoinHandle;
+    use tokio::time::sleep;
+
+    const HASH: Duration = Duration::from_millis(60);
+    const BAD: &str = "10.0.0.1";
+    const GOOD: &str = "10.0.0.2";
+
+    /// A member with one thread for passwords.
+    struct Member {
+        attempts: Attempts,
+        thread: Semaphore,
+        hashes: AtomicU32,
+    }
+
+    impl Member {
+        fn new() -> Arc<Self> {
+            Arc::new(Member {
+                attempts: Attempts::new(1),
+                thread: Semaphore::new(1),
+                hashes: AtomicU32::new(0),
+            })
+        }
+
+        fn hashes(&self) -> u32 {
+            self.hashes.load(Ordering::Relaxed)
+        }
+
+        async fn hash(self: Arc<Self>, right: bool) -> Result<bool, ApiError> {
+            let _thread = self.thread.acquire().await;
+            self.hashes.fetch_add(1, Ordering::Relaxed);
+            sleep(HASH).await;
+            Ok(right)
+        }
+
+        /// Begins an attempt with a password that was not seen before.
+        fn attempt(
+            self: &Arc<Self>,
+            address: &'static str,
+            right: bool,
+        ) -> JoinHandle<Result<bool, ApiError>> {
+            let member = Arc::clone(self);
+            let verify = Arc::clone(self).hash(right);
+            tokio::spawn(async move { member.attempts.check(address, || None, verify).await })
+        }
+
+        /// How long a right password takes.
+        async fn login(self: &Arc<Self>, address: &'static str) -> Duration {
+            let start = Instant::now();
+            assert_eq!(self.attempt(address, true).await.unwrap(), Ok(true));
+            start.elapsed()
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_failing_address_waits() {
-        let attempts = Attempts::default();
+        let member = Member::new();
         for _ in 0..FREE_FAILURES {
-            attempts.failed("10.0.0.1");
-            assert!(attempts.turn("10.0.0.1").await.unwrap().is_none());
+            assert_eq!(member.attempt(BAD, false).await.unwrap(), Ok(false));
+            assert_eq!(member.login(BAD).await, HASH);
         }
         for _ in 0..20 {
-            attempts.failed("10.0.0.1");
+            assert_eq!(member.attempt(BAD, false).await.unwrap(), Ok(false));
         }
-        let start = Instant::now();
-        assert!(attempts.turn("10.0.0.2").await.unwrap().is_none());
-        assert_eq!(start.elapsed(), Duration::ZERO);
-        let permit = attempts.turn("10.0.0.1").await.unwrap();
-        assert_eq!(start.elapsed(), PAUSE_MAX);
-        let second = tokio::time::timeout(10 * PAUSE_MAX, attempts.turn("10.0.0.1"));
-        assert!(second.await.is_err(), "it waits for the first");
-        drop(permit);
+        assert_eq!(member.login(GOOD).await, HASH);
+        let (first, second) = tokio::join!(member.login(BAD), member.login(BAD));
+        assert_eq!((first, second), (PAUSE_MAX + HASH, 2 * (PAUSE_MAX + HASH)));
         // It recovers with time.
         tokio::time::advance(FORGET_AFTER * 30).await;
-        assert!(attempts.turn("10.0.0.1").await.unwrap().is_none());
+        assert_eq!(member.login(BAD).await, HASH);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_is_slowed_down_and_does_not_stand_before_others() {
+        let member = Member::new();
+        let burst: Vec<_> = (0..500).map(|_| member.attempt(BAD, false)).collect();
+        sleep(HASH / 2).await;
+        assert!(member.login(GOOD).await <= 2 * HASH);
+        let mut wrong = 0;
+        for attempt in burst {
+            match attempt.await.unwrap() {
+                Ok(false) => wrong += 1,
+                other => assert_eq!(other, Err(ApiError::RequestTooManyRequests)),
+            }
+        }
+        assert_eq!(
+            wrong,
+            FREE_FAILURES as usize + 1 + FAILED_LOGINS_WAITING_MAX
+        );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_pause_grows_for_attempts_that_wait_already() {
+        let member = Member::new();
+        let _burst: Vec<_> = (0..100).map(|_| member.attempt(BAD, false)).collect();
+        sleep(10 * PAUSE_MAX).await;
+        assert!(member.hashes() < 20, "{}", member.hashes());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_attempt_counts_though_its_client_gives_up() {
+        let member = Member::new();
+        for _ in 0..=FREE_FAILURES {
+            let attempt = member.attempt(BAD, false);
+            sleep(HASH / 2).await;
+            attempt.abort();
+            sleep(HASH).await;
+        }
+        assert_eq!(member.login(BAD).await, PAUSE + HASH);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_crowd_with_one_password_costs_one_hash() {
+        for right in [true, false] {
+            let member = Member::new();
+            let crowd = (0..PASSWORDS_WAITING_MAX).map(|_| {
+                let member = Arc::clone(&member);
+                tokio::spawn(async move {
+                    let known = || (member.hashes() > 0).then_some(right);
+                    let verify = Arc::clone(&member).hash(right);
+                    member.attempts.check(GOOD, known, verify).await
+                })
+            });
+            for attempt in crowd.collect::<Vec<_>>() {
+                assert_eq!(attempt.await.unwrap(), Ok(right));
+            }
+            assert_eq!(member.hashes(), 1);
+        }
     }
 }

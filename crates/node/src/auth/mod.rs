@@ -48,7 +48,7 @@ impl Default for AuthOptions {
 pub struct Authenticator {
     tokens: TokenKind,
     by_certificate: bool,
-    passwords: Passwords,
+    passwords: Arc<Passwords>,
     attempts: Attempts,
 }
 
@@ -60,8 +60,8 @@ impl Authenticator {
     pub fn new(options: &AuthOptions) -> Result<Self, String> {
         Ok(Authenticator {
             tokens: TokenKind::parse(&options.token)?,
-            passwords: Passwords::new(options.bcrypt_cost),
-            attempts: Attempts::default(),
+            passwords: Arc::new(Passwords::new(options.bcrypt_cost)),
+            attempts: Attempts::new(passwords::threads()),
             by_certificate: options.by_certificate,
         })
     }

@@ -24,8 +24,8 @@ const RIGHT_FOR: Duration = Duration::from_secs(60);
 const WRONG_FOR: Duration = Duration::from_secs(10);
 /// Priority of the threads: a tenth of the share of others on a busy machine.
 const NICENESS: i32 = 10;
-/// Threads for each processor.
-const THREADS_SHARE: usize = 2;
+/// Passwords get at most half of the machine.
+const CORES_PER_THREAD: usize = 2;
 
 type Job = Box<dyn FnOnce() + Send>;
 /// A password for a stored hash, as a keyed hash of both.
@@ -190,11 +190,16 @@ fn lifetime(right: bool) -> Duration {
     if right { RIGHT_FOR } else { WRONG_FOR }
 }
 
+/// How many passwords are hashed at the same time.
+pub(super) fn threads() -> usize {
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    cores.div_ceil(CORES_PER_THREAD)
+}
+
 fn start_workers() -> SyncSender<Job> {
     let (sender, receiver) = mpsc::sync_channel(PASSWORDS_WAITING_MAX);
     let receiver = Arc::new(Mutex::new(receiver));
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    for _ in 0..cores.div_ceil(THREADS_SHARE) {
+    for _ in 0..threads() {
         let jobs = Arc::clone(&receiver);
         let thread = thread::Builder::new().name("passwords".to_owned());
         if let Err(error) = thread.spawn(move || work(&jobs)) {

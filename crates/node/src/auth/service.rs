@@ -123,24 +123,24 @@ impl LocalMember {
             }
             (auth.revision(), user.map(|user| user.password.clone()))
         };
-        let passwords = &self.auth.passwords;
-        let known = stored
-            .as_ref()
-            .and_then(|stored| passwords.known(stored, &request.password));
-        if let Some(right) = known {
-            return right.then_some(revision).ok_or(ApiError::AuthFailed);
-        }
-        let address = host_of(&call.caller.address);
-        let _turn = self.auth.attempts.turn(address).await?;
-        let right = match stored {
-            Some(stored) => passwords.check(&stored, request.password.clone()).await?,
-            None => false,
+        let known = || {
+            self.auth
+                .passwords
+                .known(stored.as_ref()?, &request.password)
         };
-        if right {
-            return Ok(revision);
-        }
-        self.auth.attempts.failed(address);
-        Err(ApiError::AuthFailed)
+        let verify = {
+            let passwords = Arc::clone(&self.auth.passwords);
+            let (stored, password) = (stored.clone(), request.password.clone());
+            async move {
+                match stored {
+                    Some(stored) => passwords.check(&stored, password).await,
+                    None => Ok(false),
+                }
+            }
+        };
+        let address = host_of(&call.caller.address);
+        let right = self.auth.attempts.check(address, known, verify).await?;
+        right.then_some(revision).ok_or(ApiError::AuthFailed)
     }
 }
 
