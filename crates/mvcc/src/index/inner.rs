@@ -9,7 +9,7 @@
 use super::prefetch::lines;
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use std::sync::Arc;
-use tenet_base::key_head::head;
+use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_store::Rev;
 
 /// A separator outside a node.
@@ -67,13 +67,46 @@ impl Sep {
     }
 }
 
+/// A position as a number, among positions with a common prefix. A smaller number is an earlier position.
+///
+/// Seven bytes are the next of the key, filled up with zeros. The last is twice their count, plus one
+/// within the history of the key; or [`Head::LONG`] if the key has more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Head(u64);
+
+impl Head {
+    const LONG: u8 = 2 * HEAD_BYTES as u8;
+
+    #[inline]
+    fn new(key: &[u8], common: usize, rev: Rev) -> Head {
+        let rest = &key[common..];
+        if rest.len() >= HEAD_BYTES {
+            return Head(head(rest) & !0xff | u64::from(Head::LONG));
+        }
+        let bytes = match key.last_chunk() {
+            // One load instead of a loop.
+            Some(last) => {
+                u64::from_be_bytes(*last).unbounded_shl(8 * (HEAD_BYTES - rest.len()) as u32)
+            }
+            None => head(rest),
+        };
+        Head(bytes | (2 * rest.len() as u64) | u64::from(rev != Rev::MAX))
+    }
+
+    /// Whether no other position has this number.
+    fn is_exact(self) -> bool {
+        let last = self.0 as u8;
+        last != Head::LONG && last.is_multiple_of(2)
+    }
+}
+
 /// The separators of a node, one fewer than it has children.
 ///
-/// A search first compares the eight bytes after the common prefix as numbers, which are adjacent
-/// in memory, and reads whole separators only where these are equal.
+/// A search first compares their heads, which are adjacent in memory, and reads whole separators only
+/// where these do not decide.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seps {
-    heads: Vec<u64>,
+    heads: Vec<Head>,
     bytes: Vec<u8>,
     items: Vec<(u32, Rev)>,
     /// The length of the prefix common to all separators.
@@ -111,7 +144,7 @@ impl Seps {
             built.common = KeyRef::of(first.key).common_len(&KeyRef::of(last.key));
         }
         for sep in seps {
-            built.heads.push(head(&sep.key[built.common..]));
+            built.heads.push(Head::new(sep.key, built.common, sep.rev));
             built.bytes.extend_from_slice(sep.key);
             let end = u32::try_from(built.bytes.len()).expect("separators fit in 4 GB");
             built.items.push((end, sep.rev));
@@ -123,19 +156,21 @@ impl Seps {
     pub(super) fn load(&self) -> usize {
         let heads = lines(&self.heads).chain(self.heads.last());
         let first = self.bytes.first().copied().unwrap_or_default();
-        heads.fold(first.into(), |sum, head| sum ^ *head as usize)
+        heads.fold(first.into(), |sum, head| sum ^ head.0 as usize)
     }
 
     /// The number of separators at or before the position.
     fn rank(&self, key: &[u8], rev: Rev) -> usize {
         let common = &self.bytes[..self.common];
-        let Some(rest) = key.strip_prefix(common) else {
+        if !key.starts_with(common) {
             return if key < common { 0 } else { self.len() };
-        };
-        let wanted = head(rest);
-        let mut low = self.heads.partition_point(|&head| head < wanted);
-        let same = self.heads[low..].partition_point(|&head| head == wanted);
-        let mut high = low + same;
+        }
+        let wanted = Head::new(key, self.common, rev);
+        let mut high = self.heads.partition_point(|&head| head <= wanted);
+        if wanted.is_exact() || self.heads[..high].last() != Some(&wanted) {
+            return high;
+        }
+        let mut low = self.heads[..high].partition_point(|&head| head < wanted);
         while low < high {
             let middle = usize::midpoint(low, high);
             let sep = self.get(middle).expect("in range");
@@ -184,6 +219,11 @@ impl Inner {
     /// The number of the child for this position.
     pub(super) fn child_at(&self, key: &[u8], rev: Rev) -> usize {
         self.seps.rank(key, rev)
+    }
+
+    /// The number of the child for the head of `key`, and so for its next entry.
+    pub(super) fn child_of_head(&self, key: &[u8]) -> usize {
+        self.seps.rank(key, Rev::MAX)
     }
 
     /// The separator after child `at`, or `upper`, the one after the node.
@@ -237,7 +277,7 @@ impl Inner {
     pub(super) fn heap_bytes(&self) -> usize {
         self.children.capacity() * size_of::<Child>()
             + size_of::<Seps>()
-            + self.seps.heads.capacity() * size_of::<u64>()
+            + self.seps.heads.capacity() * size_of::<Head>()
             + self.seps.bytes.capacity()
             + self.seps.items.capacity() * size_of::<(u32, Rev)>()
     }
@@ -263,6 +303,41 @@ impl Inner {
         match &*self.children[self.children.len() - 1].node {
             Node::Leaf(leaf) => leaf,
             Node::Inner(inner) => inner.last_leaf(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cmp::Reverse;
+    use tenet_base::Rng as _;
+    use tenet_base::world::SplitMix64;
+
+    /// Keys with zeros, and with lengths around that of a head, behind prefixes of any length.
+    #[test]
+    fn a_search_ranks_a_position_as_whole_comparisons_do() {
+        let mut rng = SplitMix64::new(1);
+        for _ in 0..5_000 {
+            let prefix = vec![1; rng.below(12) as usize];
+            let mut position = || {
+                let mut key = prefix.clone();
+                key.extend((0..rng.below(11)).map(|_| [0, 0, 0, 0, 1, 255][rng.below(6) as usize]));
+                let revs = [Rev::MAX, Rev::new(2, 0), Rev::new(2, 1), Rev::new(9, 0)];
+                let rev = revs[rng.below(4) as usize];
+                Sep { key, rev }
+            };
+            let mut all = Vec::from_iter((0..12).map(|_| position()));
+            all.sort_by_key(|sep| (sep.key.clone(), Reverse(sep.rev)));
+            let seps = Seps::build(all[2..10].iter().map(Sep::as_ref));
+            for Sep { key, rev } in all.iter().cloned().chain((0..12).map(|_| position())) {
+                let before = seps.iter().filter(|sep| sep.is_at_or_before(&key, rev));
+                assert_eq!(
+                    seps.rank(&key, rev),
+                    before.count(),
+                    "{key:?} {rev} {seps:?}"
+                );
+            }
         }
     }
 }

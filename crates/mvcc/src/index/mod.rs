@@ -279,7 +279,7 @@ impl Tree {
             match &*child.node {
                 _ if child.sum.entries == child.sum.live => return None,
                 Node::Leaf(leaf) => break leaf.overwrite(key, rev)?,
-                Node::Inner(inner) => child = &inner.children[inner.child_at(key, rev)],
+                Node::Inner(inner) => child = &inner.children[inner.child_of_head(key)],
             }
         };
         (self.newest, self.entries) = (rev, self.entries + 1);
@@ -303,7 +303,7 @@ impl Tree {
     }
 
     fn write(&mut self, key: &[u8], rev: Rev, make: impl FnOnce(Option<&Entry>) -> Entry) -> Entry {
-        let written = write(&mut self.root, key, rev, make);
+        let written = write(&mut self.root, key, make);
         (self.newest, self.entries) = (rev, self.entries + 1);
         if let Some((sep, right)) = written.split {
             let left = std::mem::replace(&mut self.root, right.clone());
@@ -315,12 +315,7 @@ impl Tree {
 }
 
 /// Inserts a new head of `key` into the subtree.
-fn write(
-    child: &mut Child,
-    key: &[u8],
-    rev: Rev,
-    make: impl FnOnce(Option<&Entry>) -> Entry,
-) -> Written {
+fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Entry) -> Written {
     match Arc::make_mut(&mut child.node) {
         Node::Leaf(leaf) => {
             leaf.merge_overwrites();
@@ -344,9 +339,9 @@ fn write(
             Written { entry, split: None }
         }
         Node::Inner(inner) => {
-            let at = inner.child_at(key, rev);
+            let at = inner.child_of_head(key);
             let before = inner.children[at].sum;
-            let Written { entry, split } = write(&mut inner.children[at], key, rev, make);
+            let Written { entry, split } = write(&mut inner.children[at], key, make);
             let Some((sep, right)) = split else {
                 let after = inner.children[at].sum;
                 child.sum.entries += after.entries - before.entries;

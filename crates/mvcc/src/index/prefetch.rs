@@ -7,7 +7,6 @@
 
 use super::{Child, Entry, Node, Tree};
 use std::hint::black_box;
-use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
@@ -40,7 +39,7 @@ impl Tree {
             }
             for (node, key) in nodes.iter_mut().zip(keys) {
                 if let Node::Inner(inner) = node {
-                    *node = &inner.children[inner.child_at(key, Rev::MAX)].node;
+                    *node = &inner.children[inner.child_of_head(key)].node;
                 }
             }
         }
