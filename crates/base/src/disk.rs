@@ -268,6 +268,12 @@ pub trait DiskView {
         self.read_at(path, offset, len)
     }
 
+    /// Announces a read, so that the medium can work on many at once. It does not wait for the data,
+    /// and changes no result.
+    fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
+        let _ = (path, offset, len);
+    }
+
     /// The space of the file system that `path` is on, or would be on.
     ///
     /// # Errors

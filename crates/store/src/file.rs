@@ -221,6 +221,20 @@ fn footer(
     footer
 }
 
+/// Announces the reads of [`read_directory`].
+pub(crate) fn announce_directory(view: &dyn DiskView, dir: &FilePath, meta: &SegmentMeta) {
+    /// What a record of less than 16 kB usually takes in the directory.
+    const RECORD_BYTES: u64 = 8;
+    let path = path(dir, FileKind::Segment, meta.id);
+    // Twice the footer leaves room for the first revision, which is written in full.
+    let len = meta
+        .records
+        .saturating_mul(RECORD_BYTES)
+        .saturating_add(2 * FOOTER_BYTES as u64);
+    view.read_ahead(&path, 0, HEADER_BYTES);
+    view.read_ahead(&path, meta.bytes.saturating_sub(len), len);
+}
+
 /// Reads the directory of a file, which must be the one that `meta` describes.
 pub(crate) fn read_directory(
     view: &dyn DiskView,

@@ -7,6 +7,9 @@ use crate::segments::Store;
 use crate::{FileKind, ReadError};
 use tenet_base::disk::{DiskView, FilePath};
 
+/// Segments whose directories the medium reads while an earlier one is decoded.
+const SEGMENTS_AHEAD: usize = 32;
+
 /// Why a store cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
@@ -96,7 +99,11 @@ fn open_files(
     manifest: Manifest,
 ) -> Result<Opened, OpenError> {
     let mut segments: Vec<Segment> = Vec::with_capacity(manifest.segments.len());
+    let mut ahead = manifest.segments.iter();
+    let announce = |meta| file::announce_directory(view, dir, meta);
+    ahead.by_ref().take(SEGMENTS_AHEAD).for_each(announce);
     for meta in &manifest.segments {
+        ahead.by_ref().take(1).for_each(announce);
         let directory = file::read_directory(view, dir, meta)?;
         let path = file::path(dir, FileKind::Segment, meta.id);
         if let Some(before) = segments.last() {

@@ -25,6 +25,7 @@ use segment::OpenSegment;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, IoSliceMut};
+use std::num::NonZeroU64;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -299,6 +300,15 @@ impl DiskView for RealDisk {
             Ok(Some(bytes)) => Ok(bytes),
             Ok(None) => self.read_at(path, offset, len),
             Err(error) => Err(disk_error("read", path.clone(), &error)),
+        }
+    }
+
+    fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
+        // The read itself reports errors. Without a length the advice would be for the whole file.
+        if let (Ok(file), len @ Some(_)) =
+            (File::open(self.roots.locate(path)), NonZeroU64::new(len))
+        {
+            let _ = fadvise(file, offset, len, Advice::WillNeed);
         }
     }
 
