@@ -15,6 +15,7 @@ mod scenario;
 mod server;
 mod slow_disk;
 mod stalls;
+mod steal;
 mod store;
 mod threads;
 mod users;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::server::{CLIENT_CORE, Contender, Kind, Server};
+use super::steal::{Patience, Ticks};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -49,6 +50,16 @@ impl Bench {
     /// Runs a measurement on all members of a cluster, whose resources are counted together.
     pub(super) fn run_on(&self, members: &[Server], words: &str) -> Result<Value, Failure> {
         self.start_on(members, words)?.report()
+    }
+
+    /// Runs a measurement that can be repeated, and repeats it if the host disturbs it.
+    pub(super) fn run_undisturbed(
+        &self,
+        members: &[Server],
+        words: &str,
+    ) -> Result<Value, Failure> {
+        let patience = Patience::USUAL.once_if(self.quick);
+        patience.measure(|| self.run_on(members, words))
     }
 
     /// Starts a load that runs beside others until its report is awaited, or it is dropped.
@@ -95,6 +106,7 @@ impl Bench {
 pub(super) struct Running {
     child: Child,
     program: String,
+    began: Ticks,
 }
 
 impl Running {
@@ -106,7 +118,11 @@ impl Running {
             .stderr(Stdio::piped())
             .spawn()
         {
-            Ok(child) => Ok(Running { child, program }),
+            Ok(child) => Ok(Running {
+                child,
+                program,
+                began: Ticks::now(),
+            }),
             Err(source) => Err(Failure::Program { program, source }),
         }
     }
@@ -114,7 +130,9 @@ impl Running {
     /// Waits for the report that a load generator prints at its end.
     pub(super) fn report(mut self) -> Result<Value, Failure> {
         let (text, errors) = self.read();
-        serde_json::from_str(&text).map_err(|_| self.failure(errors))
+        let mut report = serde_json::from_str(&text).map_err(|_| self.failure(errors))?;
+        self.began.note_in(&mut report);
+        Ok(report)
     }
 
     fn output(mut self) -> Result<String, Failure> {

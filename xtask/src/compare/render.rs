@@ -109,6 +109,11 @@ const PER_KEY_AGAIN: Figure = finding(
     "/findings/memory_per_key_after_start_bytes",
 );
 
+const STEAL: Figure = finding("steal, %", "/findings/steal_percent");
+const COUNTED: Figure = finding("windows that count, %", "/findings/counted_percent");
+const P999_OF_ALL: Figure = finding("p99.9 with those left out, ms", "/findings/p999_of_all_ms");
+const WORK: Figure = finding("the work takes, s", "/findings/work_s");
+
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
 const GENERATOR: Figure = finding("load generator busy, %", "/findings/generator_busy_percent");
@@ -126,7 +131,10 @@ const fn finding(name: &'static str, pointer: &'static str) -> Figure {
 /// The numbers that are shown for a scenario of the store.
 fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
     Some(match scenario {
-        scenario if scenario.starts_with("at size") => &[P99, P999],
+        scenario if scenario.starts_with("at size: puts") => {
+            &[P99, P999, P999_OF_ALL, COUNTED, WORK]
+        }
+        scenario if scenario.starts_with("at size") => &[P99, P999, P999_OF_ALL],
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
         scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
@@ -156,7 +164,7 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.ends_with("1 client") => &[P50, P99, CPU],
         scenario if scenario.contains("with JSON") => &[CPU, JSON_COST, THROUGHPUT, P50, P99],
         scenario if scenario.contains("log in at once") => &[ALL_ANSWERED, THROUGHPUT],
-        scenario if scenario.starts_with("gets of a user") => &[P50, P99],
+        scenario if scenario.starts_with("gets of a user") => &[P50, P99, STEAL],
         scenario if scenario.contains("million") => &[CPU, THROUGHPUT, P99, RESIDENT],
         _ => &[CPU, THROUGHPUT, P50, P99],
     }
@@ -188,6 +196,7 @@ Each figure is the median over the rounds, with the smallest and the largest in 
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's.
 A run with errors shows how many operations failed, as a part of all.
+On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
 ";

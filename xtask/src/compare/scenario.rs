@@ -184,7 +184,7 @@ fn steady(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measu
         let words = format!("{words} --key-size 8 {values} --duration {time} --warm-up 1s");
         measured.push(Measured {
             scenario,
-            report: bench.run(&server, &words)?,
+            report: bench.run_undisturbed(std::slice::from_ref(&server), &words)?,
         });
         bench.settle();
     }
@@ -449,7 +449,7 @@ fn cluster(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Meas
         let words = format!("{words} --key-size 8 --duration {time} --warm-up 1s");
         measured.push(Measured {
             scenario,
-            report: bench.run_on(&members, &words)?,
+            report: bench.run_undisturbed(&members, &words)?,
         });
         bench.settle();
     }

@@ -11,6 +11,7 @@ use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, Server};
 use super::slow_disk::with_slow_disk;
+use super::steal::Patience;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -112,6 +113,16 @@ fn in_cluster(
 /// Runs a measurement, and adds the ceiling and the CPU time of each thread for an operation, which
 /// has so many responses. Of several members the highest counts.
 fn by_thread(
+    members: &[Server],
+    bench: &Bench,
+    words: &str,
+    responses: f64,
+) -> Result<Value, Failure> {
+    let patience = Patience::USUAL.once_if(bench.quick);
+    patience.measure(|| once_by_thread(members, bench, words, responses))
+}
+
+fn once_by_thread(
     members: &[Server],
     bench: &Bench,
     words: &str,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, Kind, Server};
+use super::steal::Patience;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -25,16 +26,14 @@ const SETUP: &[&str] = &[
     "auth enable",
 ];
 
-/// Runs all measurements. The logins get a server of their own, because etcd is still busy with the
-/// wrong passwords.
+/// Runs all measurements. Each gets a server of its own, because wrong passwords leave etcd busy, and
+/// Tenet slows their address down.
 pub(super) fn users(
     repo: &Repo,
     contender: &Contender,
     bench: &Bench,
 ) -> Result<Vec<Measured>, Failure> {
-    let server = start(repo, contender, bench)?;
-    let mut measured = wrong_passwords(&server, bench)?;
-    drop(server);
+    let mut measured = wrong_passwords(repo, contender, bench)?;
     let server = start(repo, contender, bench)?;
     measured.push(logins(&server, bench)?);
     Ok(measured)
@@ -70,17 +69,25 @@ fn logins(server: &Server, bench: &Bench) -> Result<Measured, Failure> {
 /// Measures gets of a user alone, and while wrong passwords arrive. Its clients have logged in before
 /// the first of them: later nobody can log in to etcd, which checks each of them and is busy for
 /// minutes.
-fn wrong_passwords(server: &Server, bench: &Bench) -> Result<Vec<Measured>, Failure> {
+fn wrong_passwords(
+    repo: &Repo,
+    contender: &Contender,
+    bench: &Bench,
+) -> Result<Vec<Measured>, Failure> {
     let time = if bench.quick { "1s" } else { "4s" };
     let gets =
         format!("range {USER} --conns 8 --clients 4000 --rate 1000 --duration {time} --warm-up 2s");
-    let alone = bench.run(server, &gets)?;
-    let beside = bench.start(server, &gets)?;
-    thread::sleep(Duration::from_secs(1));
     let wrong = "login --wrong --user ann:x --conns 20 --clients 2000 --rate 500 --duration 1m";
-    let wrong = bench.start(server, wrong)?;
-    let beside = beside.report()?;
-    drop(wrong);
+    let patience = Patience::TAIL.once_if(bench.quick);
+    let alone = patience.measure(|| bench.run(&start(repo, contender, bench)?, &gets))?;
+    // etcd's gets take seconds then, whatever the host does.
+    let beside = patience.once_if(contender.kind == Kind::Etcd).measure(|| {
+        let server = start(repo, contender, bench)?;
+        let beside = bench.start(&server, &gets)?;
+        thread::sleep(Duration::from_secs(1));
+        let _wrong = bench.start(&server, wrong)?;
+        beside.report()
+    })?;
     let scenarios = [
         ("gets of a user, 1,000/s", alone),
         (
