@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::others;
 use super::scenario::GROUPS;
+use super::steal::Patience;
 use super::threads::THREADS;
 use crate::repo::Repo;
 use crate::{Failure, say};
@@ -109,7 +110,6 @@ const PER_KEY_AGAIN: Figure = finding(
     "/findings/memory_per_key_after_start_bytes",
 );
 
-const STEAL: Figure = finding("steal, %", "/findings/steal_percent");
 const COUNTED: Figure = finding("windows that count, %", "/findings/counted_percent");
 const P999_OF_ALL: Figure = finding("p99.9 with those left out, ms", "/findings/p999_of_all_ms");
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
@@ -164,7 +164,7 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.ends_with("1 client") => &[P50, P99, CPU],
         scenario if scenario.contains("with JSON") => &[CPU, JSON_COST, THROUGHPUT, P50, P99],
         scenario if scenario.contains("log in at once") => &[ALL_ANSWERED, THROUGHPUT],
-        scenario if scenario.starts_with("gets of a user") => &[P50, P99, STEAL],
+        scenario if scenario.starts_with("gets of a user") => &[P50, P99],
         scenario if scenario.contains("million") => &[CPU, THROUGHPUT, P99, RESIDENT],
         _ => &[CPU, THROUGHPUT, P50, P99],
     }
@@ -196,7 +196,7 @@ Each figure is the median over the rounds, with the smallest and the largest in 
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's.
 A run with errors shows how many operations failed, as a part of all.
-On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve.
+On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
 ";
@@ -308,16 +308,38 @@ fn cell(spread: Option<Spread>) -> String {
 
 fn servers_table(raw: &Value) -> String {
     let mut text = "| scenario | figure | tenet | etcd | empty tonic server | ratio |\n|---|---|---|---|---|---|\n".to_owned();
-    for (scenario, runs) in by_scenario(raw) {
+    for (scenario, all) in by_scenario(raw) {
+        let mut runs = all.clone();
+        if scenario.starts_with("gets of a user") {
+            text += &keep_undisturbed(scenario, &mut runs);
+        }
         for figure in figures_of(scenario) {
             text += &row(scenario, figure, &runs);
         }
-        text += &errors_row(scenario, &runs);
+        text += &errors_row(scenario, &all);
     }
     if let Some(kept) = throughput_kept(raw) {
         text += &kept;
     }
     text
+}
+
+/// Leaves out the runs that the host has disturbed, unless a server has no others. Returns the row
+/// that says how many it has not.
+fn keep_undisturbed(scenario: &str, runs: &mut Runs<'_>) -> String {
+    let is_undisturbed = |report: &&Value| Patience::TAIL.accepts(report);
+    let [tenet, etcd] = ["tenet", "etcd"].map(|server| {
+        let reports = runs.entry(server).or_default();
+        let (all, count) = (
+            reports.len(),
+            reports.iter().copied().filter(is_undisturbed).count(),
+        );
+        if count > 0 {
+            reports.retain(is_undisturbed);
+        }
+        format!("{count} of {all}")
+    });
+    format!("| {scenario} | undisturbed runs | {tenet} | {etcd} | – | – |\n")
 }
 
 fn string(value: &Value) -> &str {
@@ -534,5 +556,21 @@ mod tests {
             text.contains("throughput over own peak | 0.90 | 0.50 | – | – |"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn disturbed_runs_are_left_out_unless_there_are_no_others() {
+        let report = |steal: f64| json!({ "findings": { "steal_percent": steal } });
+        let (calm, disturbed) = (report(0.25), report(0.3));
+        let mut runs = Runs::from([
+            ("tenet", vec![&disturbed, &calm]),
+            ("etcd", vec![&disturbed]),
+        ]);
+        let row = keep_undisturbed("gets", &mut runs);
+        assert_eq!(
+            row,
+            "| gets | undisturbed runs | 1 of 2 | 0 of 1 | – | – |\n"
+        );
+        assert_eq!([&runs["tenet"][..], &runs["etcd"]], [[&calm], [&disturbed]]);
     }
 }
