@@ -11,8 +11,8 @@ use crate::Failure;
 /// The steal, in percent of all CPU time, up to which a measurement counts, and how often it is tried.
 #[derive(Clone, Copy)]
 pub(super) struct Patience {
-    pub(super) percent_max: f64,
-    pub(super) tries: u32,
+    percent_max: f64,
+    tries: u32,
 }
 
 impl Patience {

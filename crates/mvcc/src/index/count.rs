@@ -79,7 +79,7 @@ impl Count<'_> {
     }
 
     fn inner(&mut self, inner: &Inner, from: Option<&[u8]>, upper: Option<SepRef<'_>>) {
-        let start = from.map_or(0, |from| inner.child_at(from, Rev::MAX));
+        let start = from.map_or(0, |from| inner.child_of_head(from));
         for (at, child) in inner.children.iter().enumerate().skip(start) {
             if at > start {
                 let lower = inner.seps.get(at - 1).expect("one before each child");

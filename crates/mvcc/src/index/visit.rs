@@ -187,7 +187,7 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     }
 
     fn inner(&mut self, inner: &Inner, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
-        let start = self.from.map_or(0, |from| inner.child_at(from, Rev::MAX));
+        let start = self.from.map_or(0, |from| inner.child_of_head(from));
         for (at, child) in inner.children.iter().enumerate().skip(start) {
             let child_upper = inner.upper(at, upper);
             if at > start {

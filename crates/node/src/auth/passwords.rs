@@ -24,7 +24,7 @@ const RIGHT_FOR: Duration = Duration::from_secs(60);
 const WRONG_FOR: Duration = Duration::from_secs(10);
 /// Priority of the threads: a tenth of the share of others on a busy machine.
 const NICENESS: i32 = 10;
-/// Passwords get at most half of the machine.
+/// Passwords get half of the cores, rounded up.
 const CORES_PER_THREAD: usize = 2;
 
 type Job = Box<dyn FnOnce() + Send>;
