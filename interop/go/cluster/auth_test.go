@@ -50,9 +50,23 @@ func addUser(t *testing.T, client *clientv3.Client, name string) {
 	}
 }
 
+// changeARight grants a role any kind of right to some of the keys that begin with c, or revokes it.
+func changeARight(t *testing.T, root *clientv3.Client, random *rand.Rand) error {
+	t.Helper()
+	role := []string{"ann", "bob"}[random.IntN(2)]
+	key, end := fmt.Sprint("c", random.IntN(3)), []string{"", "c4"}[random.IntN(2)]
+	if _, err := root.RoleRevokePermission(within(t), role, key, end); !errors.Is(err, rpctypes.ErrPermissionNotGranted) {
+		return err
+	}
+	_, err := root.RoleGrantPermission(within(t), role, key, end, clientv3.PermissionType(random.IntN(3)))
+	return err
+}
+
 // TestMembersOfBothDecideAlikeAboutUsers sends allowed and forbidden requests of several users to
-// all members, while rights change. A member that decided otherwise would have other keys.
+// all members, while rights change and authentication is disabled and enabled. A member that decided
+// otherwise would have other keys.
 func TestMembersOfBothDecideAlikeAboutUsers(t *testing.T) {
+	t.Setenv("ETCD_VERIFY", "all")
 	program := etcd(t)
 	binary, err := server.Binary()
 	if err != nil {
@@ -95,6 +109,19 @@ func TestMembersOfBothDecideAlikeAboutUsers(t *testing.T) {
 		case err != nil:
 			t.Fatalf("step %d: %v", step, err)
 		}
+		switch {
+		case step%200 == 130:
+			_, err = root.AuthDisable(within(t))
+		case step%200 == 150:
+			_, err = first.AuthEnable(within(t))
+		case step%20 == 5:
+			err = changeARight(t, root, random)
+		default:
+			err = nil
+		}
+		if err != nil {
+			t.Fatalf("after step %d: %v", step, err)
+		}
 		if step%100 == 99 {
 			// From now on bob may write what begins with c, or no longer.
 			if step%200 == 99 {
@@ -111,6 +138,32 @@ func TestMembersOfBothDecideAlikeAboutUsers(t *testing.T) {
 		t.Errorf("only %d requests were denied", denied)
 	}
 	agreeFor(t, c, root, 0, 1, 2)
+	want := rightsAt(t, c, 1)
+	for _, place := range []int{0, 2} {
+		if got := rightsAt(t, c, place); got != want {
+			t.Errorf("member %d has %s, etcd %s", place, got, want)
+		}
+	}
+}
+
+// rightsAt returns the auth revision, users and roles of one member, which HashKV does not cover.
+func rightsAt(t *testing.T, c *server.Cluster, place int) string {
+	t.Helper()
+	root := userOf(t, c, "root", place)
+	status, err := root.AuthStatus(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprint("revision ", status.AuthRevision)
+	for _, name := range []string{"ann", "bob"} {
+		user, ofUser := root.UserGet(within(t), name)
+		role, ofRole := root.RoleGet(within(t), name)
+		if err := errors.Join(ofUser, ofRole); err != nil {
+			t.Fatal(err)
+		}
+		text += fmt.Sprint(", ", name, user.Roles, role.Perm)
+	}
+	return text
 }
 
 // TestEnablingAuthenticationFailsNoRequest enables authentication under load. Clients that have a

@@ -277,4 +277,32 @@ mod tests {
             assert_eq!(member.hashes(), 1);
         }
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_queue_of_an_address_has_a_limit() {
+        let member = Member::new();
+        let _full = Vec::from_iter((0..PASSWORDS_WAITING_MAX).map(|_| member.attempt(BAD, true)));
+        sleep(HASH / 2).await;
+        let rejected = member.attempt(BAD, true).await.unwrap();
+        assert_eq!(rejected, Err(ApiError::RequestTooManyRequests));
+        assert!(member.login(GOOD).await <= 2 * HASH);
+    }
+
+    #[test]
+    fn a_full_table_forgets_only_idle_addresses_without_failures() {
+        let attempts = Attempts::new(1);
+        let is_known = |name: &str| attempts.addresses.lock().contains_key(name);
+        let _busy = attempts.address("busy");
+        attempts.address("idle");
+        for number in 2..FAILING_ADDRESSES_MAX {
+            attempts
+                .address(&number.to_string())
+                .lock()
+                .fail(Instant::now());
+        }
+        attempts.address(BAD).lock().fail(Instant::now());
+        attempts.address(GOOD);
+        let known = ["busy", "2", BAD, "idle", GOOD].map(is_known);
+        assert_eq!(known, [true, true, true, false, false]);
+    }
 }
