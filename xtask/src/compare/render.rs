@@ -111,7 +111,10 @@ const PER_KEY_AGAIN: Figure = finding(
 );
 
 const COUNTED: Figure = finding("windows that count, %", "/findings/counted_percent");
-const P999_OF_ALL: Figure = finding("p99.9 with those left out, ms", "/findings/p999_of_all_ms");
+const P999_OF_ALL: Figure = finding(
+    "p99.9, worst of all windows, ms",
+    "/findings/p999_of_all_ms",
+);
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
@@ -196,7 +199,7 @@ Each figure is the median over the rounds, with the smallest and the largest in 
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's.
 A run with errors shows how many operations failed, as a part of all.
-On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do.
+On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
 ";

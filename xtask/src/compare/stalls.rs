@@ -20,7 +20,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
-A window with more than 2 % of steal is left out, unless calls failed in it; if all are, the least disturbed one is shown.
+A window with more than 2 % of steal is left out, unless calls failed in it; if all are, the least disturbed one is shown. That can hide a stall of the server's own, so judge stalls by the worst of all windows.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core.
 
 ";
