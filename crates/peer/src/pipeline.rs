@@ -53,7 +53,7 @@ async fn run(contact: Arc<Contact>, queue: Arc<Mutex<QueueReceiver>>) {
         let len = bytes.len() as u64;
         match post(&contact, bytes).await {
             Ok(()) => {
-                contact.status.activate();
+                contact.status.posted();
                 contact.counts.sent_bytes.add(len);
             }
             Err(error) => {

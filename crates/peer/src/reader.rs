@@ -104,6 +104,8 @@ fn log_rejection(contact: &Contact, kind: Kind, log_limit: &mut LogLimit, error:
 async fn dial(contact: &Contact, kind: Kind) -> Result<(Incoming, Connection), CallError> {
     let url = contact.picker.pick();
     let opened = open(contact, kind, &url).await;
+    let is_rejected = matches!(opened, Err(CallError::Status { .. }));
+    contact.status.dialled(is_rejected);
     if let Err(error) = &opened {
         contact.picker.failed(&url);
         if matches!(error, CallError::Removed) {

@@ -95,7 +95,7 @@ pub(crate) async fn send(
     match result {
         Ok(()) => {
             report.arrived = true;
-            contact.status.activate();
+            contact.status.posted();
             contact.counts.sent_bytes.add(bytes);
             contact.counts.snapshots_sent.add(1);
             contact

@@ -1,8 +1,12 @@
 //! Tracks whether a peer is active, and since when. The log lines are etcd's.
+//!
+//! A new member takes posted messages while it receives its snapshot, but rejects streams until it knows
+//! the members. It is inactive all that time, instead of changing its status with each message.
 
 use crate::metrics::PeerCounts;
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use tenet_base::MemberId;
 
@@ -11,6 +15,8 @@ use tenet_base::MemberId;
 pub(crate) struct Status {
     id: MemberId,
     since: Mutex<Option<Instant>>,
+    /// Whether it has rejected the last stream that was requested.
+    rejects_streams: AtomicBool,
     counts: Arc<PeerCounts>,
 }
 
@@ -19,7 +25,20 @@ impl Status {
         Status {
             id,
             since: Mutex::new(None),
+            rejects_streams: AtomicBool::new(false),
             counts,
+        }
+    }
+
+    /// Notes whether the peer has responded to the request for a stream with an error.
+    pub(crate) fn dialled(&self, is_rejected: bool) {
+        self.rejects_streams.store(is_rejected, Ordering::Relaxed);
+    }
+
+    /// Marks the peer as active after it has taken a posted message, unless it rejects streams.
+    pub(crate) fn posted(&self) {
+        if !self.rejects_streams.load(Ordering::Relaxed) {
+            self.activate();
         }
     }
 

@@ -6,8 +6,9 @@ use crate::world::{
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 use tenet_base::MemberId;
-use tenet_base::limits::{PEER_POSTS_WAITING_MAX, PEER_QUEUE_MESSAGES_MAX};
+use tenet_base::limits::{PEER_DIAL_INTERVAL_MS, PEER_POSTS_WAITING_MAX, PEER_QUEUE_MESSAGES_MAX};
 use tenet_peer::PeerUrl;
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -103,6 +104,25 @@ async fn without_a_stream_messages_are_posted() {
     b.transport
         .send([message(MessageType::AppResp, b.id, a.id)]);
     a.until("the answer", |seen| seen.messages.len() == 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_rejects_streams_does_not_change_its_status_with_each_message() {
+    let (a, b) = (Member::start(1).await, Member::start(2).await);
+    a.knows(&b);
+    let counts = a.transport.metrics().members()[0].1.clone();
+    for sent in 1..=10 {
+        a.transport
+            .send([message(MessageType::Heartbeat, a.id, b.id)]);
+        b.until("a message", |seen| seen.messages.len() == sent)
+            .await;
+        tokio::time::sleep(Duration::from_millis(PEER_DIAL_INTERVAL_MS)).await;
+    }
+    // Each of the two streams may be rejected for the first time after a message.
+    assert!(counts.disconnected.get() <= 2, "{counts:?}");
+    b.knows(&a);
+    connected(&a, &b).await;
+    until("the peer", || a.transport.active_since(b.id).is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
