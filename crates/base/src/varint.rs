@@ -24,6 +24,7 @@ pub fn take(data: &mut &[u8]) -> Option<u64> {
     take_long(data)
 }
 
+#[inline]
 fn take_long(data: &mut &[u8]) -> Option<u64> {
     let mut value = 0u64;
     for at in 0..LEN_MAX {

@@ -205,6 +205,7 @@ impl DirectoryBuilder {
     ///
     /// # Panics
     /// If the segment cannot hold the record: it should have been finished before.
+    #[inline]
     pub(crate) fn push(&mut self, rev: Rev, tombstone: bool, end: usize, crc: u32) {
         let first = *self.first.get_or_insert(rev);
         let main = u32::try_from(rev.main - first.main);

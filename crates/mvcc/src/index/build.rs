@@ -26,15 +26,14 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    /// Adds the next entry.
-    pub(crate) fn push(&mut self, key: &[u8], entry: Entry) {
-        let last = self.key_starts.last().map(|at| &self.key_bytes[*at..]);
-        let same = last == Some(key);
+    /// Adds the next entry. `same` says whether the one before has the same key.
+    #[inline]
+    pub(crate) fn push(&mut self, key: &[u8], same: bool, entry: Entry) {
         let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
             || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
         let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
         if !self.entries.is_empty() && ((full && !same) || overfull) {
-            let last = KeyRef::of(last.unwrap_or_default());
+            let last = KeyRef::of(&self.key_bytes[self.key_starts[self.key_starts.len() - 1]..]);
             let sep = Sep::between(last, KeyRef::of(key), entry.rev());
             self.end_leaf();
             self.sep = Some(sep);
@@ -53,8 +52,8 @@ impl Builder {
     fn end_leaf(&mut self) {
         self.key_starts.push(self.key_bytes.len());
         let key = |ends: &[usize]| KeyRef::of(&self.key_bytes[ends[0]..ends[1]]);
-        let keys: Vec<KeyRef<'_>> = self.key_starts.windows(2).map(key).collect();
-        let leaf = Leaf::pack(&keys, &self.entries, self.continues);
+        let keys = self.key_starts.windows(2).map(key);
+        let leaf = Leaf::of(keys, self.entries.clone(), self.continues);
         self.leaves
             .push((self.sep.take(), Child::new(Node::Leaf(leaf))));
         self.key_starts.clear();

@@ -51,6 +51,7 @@ impl<'a> KeyRef<'a> {
     }
 
     /// Appends part of the key's bytes.
+    #[inline]
     pub(crate) fn copy_part(&self, part: Range<usize>, out: &mut Vec<u8>) {
         let split = self.prefix.len();
         let (start, end) = (part.start, part.end);

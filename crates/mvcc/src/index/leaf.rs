@@ -229,9 +229,18 @@ impl Leaf {
                 ..*entry
             });
         }
+        Leaf::of(used.into_iter(), packed, continues)
+    }
+
+    /// Builds a leaf of `entries`, whose key numbers refer to `keys`. Each key must have an entry.
+    pub(super) fn of<'a>(
+        keys: impl Iterator<Item = KeyRef<'a>> + Clone,
+        entries: Vec<Entry>,
+        continues: bool,
+    ) -> Self {
         Leaf {
-            keys: Arc::new(Keys::build(used.into_iter())),
-            entries: packed,
+            keys: Arc::new(Keys::build(keys)),
+            entries,
             continues,
             overwrites: Overwrites::default(),
         }

@@ -373,8 +373,9 @@ fn a_built_index_equals_the_written_one() {
             twin.write(&key, Rev::new(twin.main, 0), rng.below(4) == 0);
         }
         let mut builder = Builder::default();
+        let mut last = None;
         for ((key, _), entry) in &twin.model {
-            builder.push(key, *entry);
+            builder.push(key, last.replace(key) == Some(key), *entry);
         }
         twin.tree = builder.finish();
         twin.compare(&mut rng);

@@ -6,19 +6,24 @@
 //! key. The records that the index names are not read: that would make a start as slow as reading
 //! everything.
 
+mod named;
+
 use crate::Mvcc;
 use crate::import::is_mark;
 use crate::index::{Builder, Entry, PREFETCH_KEYS_MAX, Tree};
 use crate::index_file::{KIND_END, KIND_ENTRIES, KIND_HEAD, MAGIC};
 use crate::record;
+use named::Named;
 use std::cmp::Ordering;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::incidents::{Incident, planted};
 use tenet_store::chunk::{Chunk, ChunkReader};
-use tenet_store::{Cut, Opened, Place, ReadError, Record, RecordSet, Rev, View, varint};
+use tenet_store::{Cut, Opened, ReadError, Record, Rev, varint};
 
 /// Bytes of the file per read.
 const READ_BYTES: usize = 1024 * 1024;
+/// Reads that the medium works on while an earlier one is decoded.
+const READS_AHEAD: u64 = 8;
 
 impl Mvcc {
     /// Recovers the store at its cut and publishes it.
@@ -33,14 +38,17 @@ impl Mvcc {
             ..
         } = opened;
         let view = store.view();
-        let mut reading = Reading::new(&path, &view);
+        let records = manifest.segments.iter().map(|file| file.records).sum();
+        let named = Named::new(&view, manifest.index.revision.get(), records);
+        let mut reading = Reading::new(&path, named);
         reading.read(disk)?;
         let Reading {
             head,
             builder,
-            mut live,
+            named,
             ..
         } = reading;
+        let mut live = named.into_records();
         let cut = manifest.cut;
         let compacted = cut.compacted.map_or(-1, |at| at.get());
         if head.revision != manifest.index.revision.get()
@@ -140,18 +148,14 @@ enum Stage {
 /// The index while it is read.
 struct Reading<'a> {
     path: &'a FilePath,
-    view: &'a View,
     chunks: ChunkReader,
     stage: Stage,
     head: Head,
     builder: Builder,
-    /// The records that the index names.
-    live: RecordSet,
-    /// Those that it names as tombstones.
-    tombstones: RecordSet,
-    last_key: Vec<u8>,
+    named: Named<'a>,
+    /// The key and the revision of the last entry.
+    key: Vec<u8>,
     last_rev: Rev,
-    last_place: Option<Place>,
     entries: u64,
 }
 
@@ -190,10 +194,6 @@ impl<'a> Cursor<'a> {
     }
 }
 
-fn mismatch(rev: Rev) -> String {
-    format!("entry {rev} does not match its record")
-}
-
 fn damaged(path: &FilePath, offset: u64, reason: impl Into<String>) -> ReadError {
     ReadError::Damaged {
         path: path.clone(),
@@ -203,10 +203,9 @@ fn damaged(path: &FilePath, offset: u64, reason: impl Into<String>) -> ReadError
 }
 
 impl<'a> Reading<'a> {
-    fn new(path: &'a FilePath, view: &'a View) -> Self {
+    fn new(path: &'a FilePath, named: Named<'a>) -> Self {
         Reading {
             path,
-            view,
             chunks: ChunkReader::new(MAGIC),
             stage: Stage::Head,
             head: Head {
@@ -214,18 +213,20 @@ impl<'a> Reading<'a> {
                 compacted: 0,
             },
             builder: Builder::default(),
-            live: RecordSet::default(),
-            tombstones: RecordSet::default(),
-            last_key: Vec::new(),
+            named,
+            key: Vec::new(),
             last_rev: Rev::MAX,
-            last_place: None,
             entries: 0,
         }
     }
 
     fn read(&mut self, disk: &dyn DiskView) -> Result<(), ReadError> {
-        let mut offset = 0;
+        let (mut offset, mut announced) = (0, 0);
         loop {
+            while announced <= offset + READS_AHEAD * READ_BYTES as u64 {
+                disk.read_ahead(self.path, announced, READ_BYTES as u64);
+                announced += READ_BYTES as u64;
+            }
             let piece = disk.read_at(self.path, offset, READ_BYTES)?;
             if piece.is_empty() {
                 break;
@@ -285,17 +286,21 @@ impl<'a> Reading<'a> {
     }
 
     fn entries(&mut self, cursor: &mut Cursor<'_>) -> Result<(), String> {
-        let mut key = Vec::new();
+        // The first key of a chunk shares nothing.
+        let mut shared_max = 0;
         while !cursor.rest.is_empty() {
-            let entry = take_entry(cursor, &mut key).ok_or("an entry cannot be decoded")?;
-            self.entry(&key, entry)?;
+            let order = take_key(cursor, &mut self.key, shared_max);
+            let taken = order.zip(take_entry(cursor, &self.key));
+            let (order, entry) = taken.ok_or("an entry cannot be decoded")?;
+            self.entry(order, entry)?;
+            shared_max = self.key.len();
         }
         Ok(())
     }
 
-    fn entry(&mut self, key: &[u8], entry: Entry) -> Result<(), String> {
+    /// Adds an entry of the current key. `order` is that of the previous key to it.
+    fn entry(&mut self, order: Ordering, entry: Entry) -> Result<(), String> {
         let rev = entry.rev();
-        let order = self.last_key.as_slice().cmp(key);
         let ordered = match order {
             Ordering::Less => true,
             Ordering::Equal => rev < self.last_rev,
@@ -310,21 +315,9 @@ impl<'a> Reading<'a> {
                 self.head.revision
             ));
         }
-        let Some(place) = self.view.place_near(rev, self.last_place) else {
-            return Err(format!("entry {rev} names a record that the store lacks"));
-        };
-        if !self.live.insert(place) {
-            return Err(mismatch(rev));
-        }
-        if entry.tombstone {
-            self.tombstones.insert(place);
-        }
-        self.builder.push(key, entry);
-        if order.is_ne() {
-            self.last_key.clear();
-            self.last_key.extend_from_slice(key);
-        }
-        (self.last_rev, self.last_place) = (rev, Some(place));
+        self.named.insert(rev, entry.tombstone)?;
+        self.builder.push(&self.key, order.is_eq(), entry);
+        self.last_rev = rev;
         self.entries += 1;
         Ok(())
     }
@@ -337,30 +330,29 @@ impl<'a> Reading<'a> {
                 self.entries
             ));
         }
-        // In the order of the records. In that of the keys, each would miss the cache.
-        let mut records = self.view.scan_infos(Rev::MIN);
-        let wrong = records.find(|record| {
-            record.tombstone != self.tombstones.contains(record.place)
-                && self.live.contains(record.place)
-        });
-        if let Some(wrong) = wrong {
-            return Err(mismatch(wrong.rev));
-        }
+        self.named.check()?;
         self.stage = Stage::Done;
         Ok(())
     }
 }
 
-/// Decodes the next entry; `key` is the previous key, and then this entry's.
-fn take_entry(cursor: &mut Cursor<'_>, key: &mut Vec<u8>) -> Option<Entry> {
-    let shared = cursor.number()?;
+/// Replaces the previous key by the next one. Returns the order of the previous to the next.
+#[inline]
+fn take_key(cursor: &mut Cursor<'_>, key: &mut Vec<u8>, shared_max: usize) -> Option<Ordering> {
+    let shared = usize::try_from(cursor.number()?).ok();
+    let shared = shared.filter(|shared| *shared <= shared_max)?;
     let rest = cursor.number()?;
     let rest = cursor.bytes(rest)?;
-    if shared > key.len() as u64 {
-        return None;
-    }
-    key.truncate(shared as usize);
+    // Within a chunk the first byte decides.
+    let order = key[shared..].iter().cmp(rest);
+    key.truncate(shared);
     key.extend_from_slice(rest);
+    Some(order)
+}
+
+/// Decodes what follows the key of an entry.
+#[inline]
+fn take_entry(cursor: &mut Cursor<'_>, key: &[u8]) -> Option<Entry> {
     let main = i64::try_from(cursor.number()?).ok()?;
     let sub = cursor.number()?;
     let tombstone = sub & 1 != 0;
