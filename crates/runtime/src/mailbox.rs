@@ -49,12 +49,18 @@ impl<T> Mailbox<T> {
         }
     }
 
-    fn wake(&self) {
+    /// Whether the receiver sleeps. If not, it finds the messages that were queued before this call.
+    pub(crate) fn is_sleeping(&self) -> bool {
+        self.sleeping.load(Ordering::SeqCst)
+    }
+
+    /// Wakes the receiver if it sleeps.
+    pub(crate) fn wake(&self) {
         // Only one sender unparks the thread. The plain load keeps the others from writing to the
         // shared cache line.
         let wakes = || {
             let (expected, awake) = (true, false);
-            self.sleeping.load(Ordering::SeqCst)
+            self.is_sleeping()
                 && self
                     .sleeping
                     .compare_exchange(expected, awake, Ordering::SeqCst, Ordering::SeqCst)

@@ -8,6 +8,7 @@
 use crate::clock::SystemClock;
 use crate::disk::RealDisk;
 use crate::fatal;
+use crate::late_wake::LateWake;
 use crate::mailbox::Mailbox;
 use crate::metrics::Metrics;
 use crate::peers::{self, Connected, PeerTransport};
@@ -42,7 +43,8 @@ pub(crate) enum StoreInput {
 
 /// The mailboxes of a member, and what its threads share beside them.
 pub(crate) struct Mailboxes {
-    pub(crate) consensus: Mailbox<Input<TaskWaiter>>,
+    pub(crate) consensus: Arc<Mailbox<Input<TaskWaiter>>>,
+    late_wake: Arc<LateWake<Input<TaskWaiter>>>,
     pub(crate) log: Mailbox<Mail<LogInput>>,
     pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
     pub(crate) store: Mailbox<Mail<StoreInput>>,
@@ -60,8 +62,10 @@ pub(crate) struct Mailboxes {
 
 impl Mailboxes {
     pub(crate) fn new() -> Self {
+        let consensus = Arc::new(Mailbox::new());
         Mailboxes {
-            consensus: Mailbox::new(),
+            late_wake: LateWake::new(&consensus),
+            consensus,
             log: Mailbox::new(),
             applier: Mailbox::new(),
             store: Mailbox::new(),
@@ -76,8 +80,8 @@ impl Mailboxes {
 
     /// Sends a request to the consensus thread, without waking it while the log is syncing.
     pub(crate) fn request(&self, input: Input<TaskWaiter>) {
-        self.consensus
-            .push_quietly(input, || self.syncing.load(Ordering::SeqCst));
+        let will_wake = || self.syncing.load(Ordering::SeqCst) || self.late_wake.plan();
+        self.consensus.push_quietly(input, will_wake);
     }
 
     /// Sets the outlet for messages to peers. Returns false if there is one already.
@@ -98,7 +102,8 @@ impl Mailboxes {
             self.peer_bytes.fetch_sub(weight, Ordering::Relaxed);
             return false;
         }
-        self.consensus.push(Input::Peer(Box::new(message)));
+        let input = Input::Peer(Box::new(message));
+        self.consensus.push_quietly(input, || self.late_wake.plan());
         true
     }
 
