@@ -52,6 +52,9 @@ pub const LEADER_RETRY_MS: u64 = 50;
 pub const MEMBER_HEALTHY_MS: u64 = 5_000;
 /// Append messages in flight to one follower.
 pub const RAFT_INFLIGHT_MAX: usize = 512;
+/// Bytes of their entries. With [`PEER_ENTRY_OVERHEAD_BYTES`] for each, even small ones must fit into
+/// [`PEER_QUEUE_BYTES_MAX`]: after a dropped message all that are not acknowledged are sent again.
+pub const RAFT_INFLIGHT_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// Largest Raft message between members, and bytes of one that have arrived and are not complete.
 /// etcd accepts up to 512 MiB, and sends none above 1 MiB and one entry.

@@ -21,7 +21,7 @@
 
 use crate::applier::{Applier, ApplierOptions};
 use crate::compactor::Retention;
-use crate::consensus::Consensus;
+use crate::consensus::{Consensus, limited_config};
 use crate::etcd_directory::{has_database, is_etcds, leave_note, set_database_aside};
 use crate::force_new_cluster::remove_other_members;
 use crate::frontend::{Frontend, Limits};
@@ -682,10 +682,9 @@ fn raft_config(options: &Options, member: MemberId, applied: Index) -> Config {
     Config {
         election_ticks: options.election_ticks,
         pre_vote: options.pre_vote,
-        max_committed_bytes_per_output: limits::APPLY_BYTES_MAX,
         applied,
         seed: options.seed,
-        ..Config::new(member)
+        ..limited_config(member)
     }
 }
 

@@ -10,6 +10,7 @@
 //!
 //! The actor must not know files, sockets, clocks (it counts ticks), or what a request means.
 
+mod acks;
 mod appends;
 mod catching_up;
 mod proposals;
@@ -20,6 +21,7 @@ use crate::messages::{Committed, Input, Notice, Outputs};
 use crate::progress::Progress;
 use crate::reads::ReadRounds;
 use crate::waiter::{Outcome, Waiter};
+use acks::Acks;
 use appends::Appends;
 use bytes::Bytes;
 use catching_up::CatchingUp;
@@ -28,12 +30,21 @@ use std::sync::Arc;
 use tenet_base::{Index, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
-use tenet_raft::{LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
+use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
 use tenet_state::State;
 
 /// Applied entries are dropped from memory in batches of at least this size, or of
 /// `catchup_entries` if that is less.
 const FORGET_ENTRIES: u64 = 1_024;
+
+/// etcd's settings of the core, within the limits of the applier and of the queues to peers.
+pub(crate) fn limited_config(member: MemberId) -> Config {
+    Config {
+        max_committed_bytes_per_output: limits::APPLY_BYTES_MAX,
+        max_inflight_bytes: limits::RAFT_INFLIGHT_BYTES_MAX,
+        ..Config::new(member)
+    }
+}
 
 /// A requested transfer of leadership.
 #[derive(Debug)]
@@ -49,6 +60,7 @@ struct Transfer<W> {
 pub struct Consensus<W> {
     raft: Raft<MemoryLog>,
     appends: Appends,
+    acks: Acks,
     /// A sole voter campaigns at once instead of waiting for an election timeout.
     eager: bool,
     progress: Arc<Progress>,
@@ -92,6 +104,7 @@ impl<W: Waiter> Consensus<W> {
         Consensus {
             raft,
             appends: Appends::default(),
+            acks: Acks::default(),
             eager,
             progress,
             request_ticks,
@@ -121,7 +134,7 @@ impl<W: Waiter> Consensus<W> {
 
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`.
     pub fn handle(&mut self, inputs: &mut Vec<Input<W>>, out: &mut Outputs<W>) {
-        let applied_before = self.applied;
+        let (applied_before, messages_before) = (self.applied, out.messages.len());
         for input in inputs.drain(..) {
             self.take(input, out);
         }
@@ -132,6 +145,9 @@ impl<W: Waiter> Consensus<W> {
         self.proposals.propose(&mut self.raft, out);
         self.start_read_round(out);
         self.carry_out_all(out);
+        let is_repeated = |message: &mut Message| !self.acks.admit(message);
+        let repeated = out.messages.extract_if(messages_before.., is_repeated);
+        repeated.for_each(drop);
         // Only now are the snapshots of this batch known, whose followers need entries.
         if self.applied > applied_before {
             self.forget_applied(out);
@@ -236,6 +252,7 @@ impl<W: Waiter> Consensus<W> {
 
     fn on_tick(&mut self, out: &mut Outputs<W>) {
         self.tick += 1;
+        self.acks.tick();
         if !self.holds_back {
             self.raft.tick();
         }

@@ -1,12 +1,12 @@
-//! Tests of the entries that a leader keeps for a learner, whose messages the test writes.
+//! Tests of a leader and of its learner. The test writes the messages of the other one.
 
 use super::*;
 use tenet_base::Term;
 use tenet_proto::raftpb::HardState;
-use tenet_raft::Config;
 
 const WINDOW: u64 = 10;
 const REQUEST_TICKS: u64 = 70;
+const LEADER: MemberId = MemberId(1);
 const LEARNER: MemberId = MemberId(2);
 
 #[derive(Debug)]
@@ -16,36 +16,43 @@ impl Waiter for Nobody {
     fn complete(self, _: Result<Outcome, ApiError>) {}
 }
 
+fn actor(id: MemberId) -> Consensus<Nobody> {
+    let conf = ConfState {
+        voters: vec![LEADER.get()],
+        learners: vec![LEARNER.get()],
+        ..ConfState::default()
+    };
+    let start = (Index::ZERO, Term::ZERO);
+    let log = MemoryLog::with_state(HardState::default(), conf.clone(), start, Vec::new());
+    let raft = Raft::new(limited_config(id), log).unwrap();
+    Consensus::new(
+        raft,
+        conf,
+        Arc::default(),
+        REQUEST_TICKS,
+        start.0,
+        WINDOW,
+        0,
+        true,
+    )
+}
+
 struct Leader {
     actor: Consensus<Nobody>,
     snapshots: usize,
     notices: Vec<Notice>,
+    /// The entries that were sent to the learner.
+    sent: Vec<Entry>,
 }
 
 impl Leader {
     /// The only voter, which has begun to send a snapshot to its learner.
     fn sending() -> Leader {
-        let conf = ConfState {
-            voters: vec![1],
-            learners: vec![LEARNER.get()],
-            ..ConfState::default()
-        };
-        let start = (Index::ZERO, Term::ZERO);
-        let log = MemoryLog::with_state(HardState::default(), conf.clone(), start, Vec::new());
-        let raft = Raft::new(Config::new(MemberId(1)), log).unwrap();
         let mut leader = Leader {
-            actor: Consensus::new(
-                raft,
-                conf,
-                Arc::default(),
-                REQUEST_TICKS,
-                start.0,
-                WINDOW,
-                0,
-                true,
-            ),
+            actor: actor(LEADER),
             snapshots: 0,
             notices: Vec::new(),
+            sent: Vec::new(),
         };
         leader.run(Input::Tick);
         leader.write(100, 1);
@@ -62,6 +69,9 @@ impl Leader {
             self.actor.handle(&mut inputs, &mut out);
             self.snapshots += out.snapshots.len();
             self.notices.append(&mut out.notices);
+            let messages = out.messages.into_iter();
+            self.sent
+                .extend(messages.flat_map(|message| message.entries));
             inputs.extend(out.appends.iter().map(|_| Input::Appended(1)));
             let last = out
                 .committed
@@ -80,7 +90,7 @@ impl Leader {
         self.run(Input::Peer(Box::new(Message {
             msg_type: kind.into(),
             from: LEARNER.get(),
-            to: 1,
+            to: LEADER.get(),
             term: self.actor.raft.term().get(),
             index: index.get(),
             ..Message::default()
@@ -118,6 +128,27 @@ fn one_snapshot_is_enough_however_long_it_takes() {
 }
 
 #[test]
+fn the_entries_after_a_snapshot_are_sent_once_and_no_more_at_a_time_than_can_be_queued() {
+    let mut leader = Leader::sending();
+    let mut has = leader.actor.applied;
+    leader.sent.clear();
+    let entries = (3 * limits::PEER_QUEUE_BYTES_MAX as u64) >> 16;
+    leader.write(entries, 1 << 16);
+    leader.run(Input::SnapshotSent {
+        to: LEARNER,
+        ok: true,
+    });
+    while has < leader.actor.applied {
+        leader.hear(MessageType::AppResp, has);
+        let sent = std::mem::take(&mut leader.sent);
+        let bytes: usize = sent.iter().map(|entry| entry.data.len()).sum();
+        assert!(bytes < limits::PEER_QUEUE_BYTES_MAX / 4, "{bytes}");
+        assert_eq!(sent[0].index(), has.next());
+        has = sent[sent.len() - 1].index();
+    }
+}
+
+#[test]
 fn nothing_is_kept_for_a_member_that_is_gone() {
     let mut leader = Leader::sending();
     leader.write(100, 1);
@@ -140,4 +171,46 @@ fn what_is_kept_has_a_limit() {
         leader.notices.last(),
         Some(Notice::TooFarBehind(LEARNER))
     ));
+}
+
+#[test]
+fn a_follower_repeats_an_acknowledgement_only_after_a_tick_a_rejection_or_an_election() {
+    let mut learner = actor(LEARNER);
+    let mut responses = |input: Input<Nobody>| {
+        let (mut inputs, mut out) = (vec![input], Outputs::default());
+        while !inputs.is_empty() {
+            learner.handle(&mut inputs, &mut out);
+            inputs.extend(out.appends.drain(..).map(|_| Input::Appended(1)));
+        }
+        Vec::from_iter(out.messages.iter().map(|sent| (sent.index, sent.reject)))
+    };
+    // The leader of `term` sends the entries of term 1 after `index` up to `last`.
+    let append = |term, index: u64, last, commit| {
+        let entry = |index| Entry {
+            term: 1,
+            index,
+            ..Entry::default()
+        };
+        Input::Peer(Box::new(Message {
+            msg_type: MessageType::App.into(),
+            from: LEADER.get(),
+            to: LEARNER.get(),
+            term,
+            index,
+            log_term: index.min(1),
+            entries: (index + 1..=last).map(entry).collect(),
+            commit,
+            ..Message::default()
+        }))
+    };
+    assert_eq!(responses(append(1, 0, 1, 0)), [(1, false)]);
+    assert_eq!(responses(append(1, 1, 1, 1)), []);
+    assert_eq!(responses(append(1, 1, 2, 1)), [(2, false)]);
+    assert_eq!(responses(Input::Tick), []);
+    assert_eq!(responses(append(1, 2, 2, 1)), [(2, false)]);
+    for _ in 0..2 {
+        assert_eq!(responses(append(1, 5, 5, 1)), [(5, true)]);
+    }
+    assert_eq!(responses(append(1, 2, 2, 1)), [(2, false)]);
+    assert_eq!(responses(append(2, 2, 2, 1)), [(2, false)]);
 }
