@@ -8,6 +8,7 @@
 //! from those files.
 
 mod costs;
+mod earlier;
 mod measure;
 mod others;
 mod render;
@@ -40,6 +41,7 @@ const USAGE: &str = "\
 usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
+  --earlier REV   builds that commit of Tenet, and measures it too in steady, cluster and threads
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
                   cluster-leases, store, short, big-reads, many, stalls, users, json, costs,
@@ -55,6 +57,8 @@ usage: cargo xtask compare [options]
 struct Options {
     tenet: PathBuf,
     etcd: PathBuf,
+    /// A commit that is measured beside the server under test.
+    earlier: Option<String>,
     bench: Vec<String>,
     groups: Vec<&'static Group>,
     rounds: u32,
@@ -86,6 +90,7 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
     let mut options = Options {
         tenet: repo.path("target/release/tenet"),
         etcd: repo.path(etcd::FOLDER).join("etcd"),
+        earlier: None,
         bench: vec![
             repo.path("target/release/tenet").display().to_string(),
             "bench".into(),
@@ -106,6 +111,7 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
         match flag.as_str() {
             "--tenet" => options.tenet = value()?.into(),
             "--etcd" => options.etcd = value()?.into(),
+            "--earlier" => options.earlier = Some(value()?.clone()),
             "--bench" => options.bench = value()?.split(' ').map(str::to_owned).collect(),
             "--group" => {
                 let name = value()?;
@@ -143,11 +149,14 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
 /// Runs all rounds of a group, and returns the new contents of its file.
 fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value, Failure> {
     let bench = Bench::new(&options.bench, options.quick, options.keys);
+    let earlier = options.earlier.as_deref();
+    let earlier = earlier.filter(|_| group.kinds.contains(&Kind::Earlier));
     let mut contenders = vec![
         Contender::new(Kind::Tenet, vec![options.tenet.display().to_string()]),
         Contender::new(Kind::Etcd, vec![options.etcd.display().to_string()]),
         bench.floor(),
     ];
+    contenders.extend(earlier.map(|at| earlier::build(repo, at)).transpose()?);
     contenders.extend(others::contenders(repo));
     contenders.retain(|contender| group.kinds.contains(&contender.kind));
     let kept = kept_before(repo, options, group)?;
@@ -180,6 +189,7 @@ fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value,
         "machine": measure::machine(repo),
         "rounds": rounds,
         "keys": options.keys,
+        "earlier": earlier,
         "runs": runs,
     }))
 }

@@ -6,7 +6,8 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::others;
-use super::scenario::GROUPS;
+use super::scenario::{GROUPS, MANY_CLIENTS};
+use super::server::Kind;
 use super::steal::Patience;
 use super::threads::THREADS;
 use crate::repo::Repo;
@@ -110,11 +111,7 @@ const PER_KEY_AGAIN: Figure = finding(
     "/findings/memory_per_key_after_start_bytes",
 );
 
-const COUNTED: Figure = finding("windows that count, %", "/findings/counted_percent");
-const P999_OF_ALL: Figure = finding(
-    "p99.9, worst of all windows, ms",
-    "/findings/p999_of_all_ms",
-);
+const STEAL: Figure = finding("steal, %", "/findings/steal_percent");
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
@@ -134,10 +131,8 @@ const fn finding(name: &'static str, pointer: &'static str) -> Figure {
 /// The numbers that are shown for a scenario of the store.
 fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
     Some(match scenario {
-        scenario if scenario.starts_with("at size: puts") => {
-            &[P99, P999, P999_OF_ALL, COUNTED, WORK]
-        }
-        scenario if scenario.starts_with("at size") => &[P99, P999, P999_OF_ALL],
+        scenario if scenario.starts_with("at size: puts") => &[P99, P999, STEAL, WORK],
+        scenario if scenario.starts_with("at size") => &[P99, P999],
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
         scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
@@ -197,7 +192,7 @@ Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
-The ratio is Tenet's median over etcd's.
+The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
 A run with errors shows how many operations failed, as a part of all.
 On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
@@ -270,15 +265,16 @@ fn threads_table(raw: &Value) -> String {
     let columns = [&["batch"], &THREADS[..], &["ceiling"]].concat();
     let (names, rule) = (columns.join(" | "), "---|".repeat(columns.len()));
     let mut text = format!("{BY_THREAD}\n| scenario | {names} |\n|---|{rule}\n");
-    for (scenario, runs) in by_scenario(raw) {
-        let cells = columns
-            .iter()
-            .map(|name| cell(Spread::of(findings(&runs, name))));
-        let _ = writeln!(
-            text,
-            "| {scenario} | {} |",
-            cells.collect::<Vec<_>>().join(" | ")
-        );
+    for (scenario, mut runs) in by_scenario(raw) {
+        let earlier = runs.remove_entry(Kind::Earlier.name());
+        let beside = format!("the same at {}", string(&raw["earlier"]));
+        let earlier = earlier.map(|earlier| (beside.as_str(), Runs::from([earlier])));
+        for (name, runs) in [(scenario, runs)].into_iter().chain(earlier) {
+            let cells = columns
+                .iter()
+                .map(|name| cell(Spread::of(findings(&runs, name))));
+            let _ = writeln!(text, "| {name} | {} |", Vec::from_iter(cells).join(" | "));
+        }
     }
     text
 }
@@ -309,30 +305,83 @@ fn cell(spread: Option<Spread>) -> String {
     spread.map_or("–".into(), |spread| spread.to_string())
 }
 
-fn servers_table(raw: &Value) -> String {
-    let mut text = "| scenario | figure | tenet | etcd | empty tonic server | ratio |\n|---|---|---|---|---|---|\n".to_owned();
-    for (scenario, all) in by_scenario(raw) {
-        let mut runs = all.clone();
-        if scenario.starts_with("gets of a user") {
-            text += &keep_undisturbed(scenario, &mut runs);
-        }
-        for figure in figures_of(scenario) {
-            text += &row(scenario, figure, &runs);
-        }
-        text += &errors_row(scenario, &all);
-    }
-    if let Some(kept) = throughput_kept(raw) {
-        text += &kept;
-    }
-    text
+/// A table with a column for each server that was measured, and one for the ratio if etcd was.
+struct Table {
+    servers: Vec<&'static str>,
+    text: String,
 }
 
-/// Leaves out the runs that the host has disturbed, unless a server has no others. Returns the row
-/// that says how many it has not.
-fn keep_undisturbed(scenario: &str, runs: &mut Runs<'_>) -> String {
+impl Table {
+    fn new(raw: &Value) -> Table {
+        let runs = raw["runs"].as_array().map_or(&[][..], Vec::as_slice);
+        let mut columns = vec![
+            (Kind::Tenet.name(), "tenet"),
+            (Kind::Earlier.name(), string(&raw["earlier"])),
+            (Kind::Etcd.name(), "etcd"),
+            (Kind::Floor.name(), "empty tonic server"),
+        ];
+        columns.retain(|(server, _)| runs.iter().any(|run| run["server"] == *server));
+        let (servers, mut heads): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
+        if servers.contains(&Kind::Etcd.name()) {
+            heads.push("ratio");
+        }
+        let (names, rule) = (heads.join(" | "), "---|".repeat(heads.len()));
+        let text = format!("| scenario | figure | {names} |\n|---|---|{rule}\n");
+        Table { servers, text }
+    }
+
+    /// Adds a row. `cell` gets the name of a server.
+    fn row(
+        &mut self,
+        [scenario, figure]: [&str; 2],
+        ratio: Option<f64>,
+        cell: impl Fn(&str) -> Option<String>,
+    ) {
+        let mut cells = Vec::from_iter(self.servers.iter().map(|server| cell(server)));
+        if self.servers.contains(&Kind::Etcd.name()) {
+            cells.push(ratio.map(|ratio| format!("**{ratio:.2}**")));
+        }
+        let cells = cells.iter().map(|cell| cell.as_deref().unwrap_or("–"));
+        let cells = Vec::from_iter(cells).join(" | ");
+        let _ = writeln!(self.text, "| {scenario} | {figure} | {cells} |");
+    }
+}
+
+fn servers_table(raw: &Value) -> String {
+    let mut table = Table::new(raw);
+    let scenarios = by_scenario(raw);
+    for (scenario, all) in &scenarios {
+        let mut runs = all.clone();
+        if scenario.starts_with("gets of a user") {
+            let kept = keep_undisturbed(&mut runs);
+            let cell = |server: &str| kept.get(server).cloned();
+            table.row([scenario, "undisturbed runs"], None, cell);
+        }
+        for figure in figures_of(scenario) {
+            let spread = |server: &str| spread_of(figure, &runs, server);
+            let both = spread("tenet").zip(spread("etcd").filter(|etcd| etcd.median > 0.0));
+            let ratio = both.map(|(tenet, etcd)| tenet.median / etcd.median);
+            let cell = |server: &str| spread(server).map(|spread| spread.to_string());
+            table.row([scenario, figure.name], ratio, cell);
+        }
+        let failed = |server: &str| failed_percent(all.get(server)?);
+        if all.keys().any(|server| failed(server) > Some(0.0)) {
+            let cell = |server: &str| failed(server).map(|percent| format!("{percent:.1} %"));
+            table.row([scenario, "failed"], None, cell);
+        }
+    }
+    if scenarios.iter().any(|(name, _)| *name == MANY_CLIENTS) {
+        let cell = |server: &str| throughput_kept(&scenarios, server).map(|of| format!("{of:.2}"));
+        table.row([MANY_CLIENTS, "throughput over own peak"], None, cell);
+    }
+    table.text
+}
+
+/// Leaves out the runs that the host has disturbed, unless a server has no others. Returns for each
+/// server how many it has not.
+fn keep_undisturbed<'a>(runs: &mut Runs<'a>) -> BTreeMap<&'a str, String> {
     let is_undisturbed = |report: &&Value| Patience::TAIL.accepts(report);
-    let [tenet, etcd] = ["tenet", "etcd"].map(|server| {
-        let reports = runs.entry(server).or_default();
+    let kept = runs.iter_mut().map(|(server, reports)| {
         let (all, count) = (
             reports.len(),
             reports.iter().copied().filter(is_undisturbed).count(),
@@ -340,9 +389,9 @@ fn keep_undisturbed(scenario: &str, runs: &mut Runs<'_>) -> String {
         if count > 0 {
             reports.retain(is_undisturbed);
         }
-        format!("{count} of {all}")
+        (*server, format!("{count} of {all}"))
     });
-    format!("| {scenario} | undisturbed runs | {tenet} | {etcd} | – | – |\n")
+    kept.collect()
 }
 
 fn string(value: &Value) -> &str {
@@ -370,24 +419,6 @@ fn by_scenario(raw: &Value) -> Vec<(&str, Runs<'_>)> {
     scenarios
 }
 
-fn row(scenario: &str, figure: &Figure, runs: &Runs<'_>) -> String {
-    let spread = |server: &str| spread_of(figure, runs, server);
-    let (tenet, etcd, floor) = (spread("tenet"), spread("etcd"), spread("floor"));
-    let ratio = match (&tenet, &etcd) {
-        (Some(tenet), Some(etcd)) if etcd.median > 0.0 => {
-            format!("**{:.2}**", tenet.median / etcd.median)
-        }
-        _ => "–".into(),
-    };
-    format!(
-        "| {scenario} | {} | {} | {} | {} | {ratio} |\n",
-        figure.name,
-        cell(tenet),
-        cell(etcd),
-        cell(floor)
-    )
-}
-
 /// One figure over all runs of a server.
 fn spread_of(figure: &Figure, runs: &Runs<'_>, server: &str) -> Option<Spread> {
     let numbers = runs
@@ -397,62 +428,25 @@ fn spread_of(figure: &Figure, runs: &Runs<'_>, server: &str) -> Option<Spread> {
     Spread::of(numbers.map(|number| number * figure.scale))
 }
 
-/// A row with the share of failed operations, if there are any.
-fn errors_row(scenario: &str, runs: &Runs<'_>) -> String {
-    let failed = |server: &str| {
-        let (mut errors, mut all) = (0, 0);
-        for report in runs.get(server).map_or(&[][..], Vec::as_slice) {
-            let failed: u64 = report["errors"]
-                .as_object()
-                .map_or(0, |errors| errors.values().filter_map(Value::as_u64).sum());
-            errors += failed;
-            all += failed + report["answers"].as_u64().unwrap_or(0);
-        }
-        (errors, all)
-    };
-    let servers = ["tenet", "etcd", "floor"].map(failed);
-    if servers.iter().all(|(errors, _)| *errors == 0) {
-        return String::new();
-    }
-    let cells = servers.map(|(errors, all)| match all {
-        0 => "–".to_owned(),
-        all => format!("{:.1} %", errors as f64 * 100.0 / all as f64),
-    });
-    format!("| {scenario} | failed | {} | – |\n", cells.join(" | "))
+/// The share of failed operations; `None` if there was no operation.
+fn failed_percent(reports: &[&Value]) -> Option<f64> {
+    let errors = reports.iter().filter_map(|one| one["errors"].as_object());
+    let errors = errors.flat_map(|errors| errors.values());
+    let failed: u64 = errors.filter_map(Value::as_u64).sum();
+    let answers = reports.iter().filter_map(|one| one["answers"].as_u64());
+    let all = failed + answers.sum::<u64>();
+    (all > 0).then(|| failed as f64 * 100.0 / all as f64)
 }
 
 /// The throughput of puts with 16,000 clients, relative to the highest.
-fn throughput_kept(raw: &Value) -> Option<String> {
-    let scenarios = by_scenario(raw);
-    let median = |scenario: &str, server: &str| {
-        let (_, runs) = scenarios.iter().find(|(name, _)| *name == scenario)?;
-        let reports = runs.get(server)?;
-        Spread::of(
-            reports
-                .iter()
-                .filter_map(|report| report["throughput_per_s"].as_f64()),
-        )
-        .map(|spread| spread.median)
-    };
-    let mut cells = Vec::new();
-    for server in ["tenet", "etcd", "floor"] {
-        let peak = scenarios
-            .iter()
-            .filter(|(name, _)| name.starts_with("put"))
-            .filter_map(|(name, _)| median(name, server))
-            .fold(0.0, f64::max);
-        let many = median("put, 64 connections x 16,000 clients", server);
-        cells.push(many.map_or("–".into(), |many| format!("{:.2}", many / peak)));
-    }
-    scenarios
-        .iter()
-        .any(|(name, _)| name.contains("16,000"))
-        .then(|| {
-            format!(
-                "| put, 64 connections x 16,000 clients | throughput over own peak | {} | – |\n",
-                cells.join(" | ")
-            )
-        })
+fn throughput_kept(scenarios: &[(&str, Runs<'_>)], server: &str) -> Option<f64> {
+    let median = |runs| spread_of(&THROUGHPUT, runs, server).map(|spread| spread.median);
+    let puts = scenarios.iter().filter(|(name, _)| name.starts_with("put"));
+    let peak = puts
+        .filter_map(|(_, runs)| median(runs))
+        .fold(0.0, f64::max);
+    let (_, many) = scenarios.iter().find(|(name, _)| *name == MANY_CLIENTS)?;
+    Some(median(many)? / peak)
 }
 
 /// The median, minimum and maximum.
@@ -537,7 +531,7 @@ mod tests {
 
     #[test]
     fn medians_are_compared_and_failures_are_shown() {
-        let many = "put, 64 connections x 16,000 clients";
+        let many = MANY_CLIENTS;
         let peak = "put, 8 connections x 1,000 clients";
         let raw = json!({"group": "steady", "rounds": 3, "machine": {}, "runs": [
             run("tenet", peak, 50_000.0, 0),
@@ -550,15 +544,31 @@ mod tests {
         let text = section(&raw);
         assert!(
             text.contains(
-                "operations per second | 40000 (10–50000) | 20000 (20000–20000) | – | **2.00** |"
+                "operations per second | 40000 (10–50000) | 20000 (20000–20000) | **2.00** |"
             ),
             "{text}"
         );
-        assert!(text.contains("failed | 0.0 % | 10.0 % | – | – |"), "{text}");
+        assert!(text.contains("failed | 0.0 % | 10.0 % | – |"), "{text}");
         assert!(
-            text.contains("throughput over own peak | 0.90 | 0.50 | – | – |"),
+            text.contains("throughput over own peak | 0.90 | 0.50 | – |"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn an_earlier_commit_stands_beside_the_server_and_is_not_mixed_with_it() {
+        let mut runs = [("tenet", 2), ("earlier", 5)].map(|(server, applier_us)| {
+            let mut run = run(server, "put", 1_000.0, 0);
+            run["report"]["findings"]["applier"] = applier_us.into();
+            run
+        });
+        runs.reverse();
+        let text = |group| section(&json!({"group": group, "earlier": "abc", "runs": runs}));
+        let (steady, threads) = (text("steady"), text("threads"));
+        assert!(steady.contains("| figure | tenet | abc |\n"), "{steady}");
+        let rows = "| put | – | – | – | 2.00 (2.00–2.00) | – | – | – |\n\
+                    | the same at abc | – | – | – | 5.00 (5.00–5.00) |";
+        assert!(threads.contains(rows), "{threads}");
     }
 
     #[test]
@@ -569,11 +579,8 @@ mod tests {
             ("tenet", vec![&disturbed, &calm]),
             ("etcd", vec![&disturbed]),
         ]);
-        let row = keep_undisturbed("gets", &mut runs);
-        assert_eq!(
-            row,
-            "| gets | undisturbed runs | 1 of 2 | 0 of 1 | – | – |\n"
-        );
+        let kept = keep_undisturbed(&mut runs);
+        assert_eq!([&kept["tenet"], &kept["etcd"]], ["1 of 2", "0 of 1"]);
         assert_eq!([&runs["tenet"][..], &runs["etcd"]], [[&calm], [&disturbed]]);
     }
 }

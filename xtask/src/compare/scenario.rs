@@ -36,7 +36,7 @@ const BOTH: &[Kind] = &[Kind::Tenet, Kind::Etcd];
 pub(super) const GROUPS: &[Group] = &[
     Group {
         name: "steady",
-        kinds: &[Kind::Tenet, Kind::Etcd, Kind::Floor],
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd, Kind::Floor],
         run: steady,
     },
     Group {
@@ -56,7 +56,7 @@ pub(super) const GROUPS: &[Group] = &[
     },
     Group {
         name: "cluster",
-        kinds: BOTH,
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: cluster,
     },
     Group {
@@ -106,7 +106,7 @@ pub(super) const GROUPS: &[Group] = &[
     },
     Group {
         name: "threads",
-        kinds: &[Kind::Tenet],
+        kinds: &[Kind::Tenet, Kind::Earlier],
         run: threads::threads,
     },
     Group {
@@ -121,6 +121,9 @@ pub(super) const GROUPS: &[Group] = &[
         run: stalls::stalls,
     },
 ];
+
+/// The scenario whose throughput is compared with the highest of a server.
+pub(super) const MANY_CLIENTS: &str = "put, 64 connections x 16,000 clients";
 
 /// The scenarios of [`steady`] with the arguments of the load generator. The first ones put the
 /// keys that the later ones read.
@@ -137,10 +140,7 @@ pub(super) const STEADY: &[(&str, &str)] = &[
         "put, 64 connections x 1,000 clients",
         "put --conns 64 --clients 1000",
     ),
-    (
-        "put, 64 connections x 16,000 clients",
-        "put --conns 64 --clients 16000",
-    ),
+    (MANY_CLIENTS, "put --conns 64 --clients 16000"),
     ("put, 1 client", "put --conns 1 --clients 1"),
     (
         "get, linearizable, 8 connections x 1,000 clients",
@@ -222,10 +222,7 @@ fn million(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Meas
     let put = format!("put {space} --val-size 300 --conns 8 --clients 500 --warm-up 0s");
     // etcd counts all keys after a page, so 2,000 pages would take it a quarter of an hour. Every
     // 50th is enough to measure a page.
-    let stride = match contender.kind {
-        Kind::Etcd => 50,
-        Kind::Tenet | Kind::Floor | Kind::Other(_) => 1,
-    };
+    let stride = if contender.kind == Kind::Etcd { 50 } else { 1 };
     let pages = format!("pages {space} --limit 500 --stride {stride}");
 
     let server = contender.start(repo)?;

@@ -27,6 +27,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Tenet,
+    /// Tenet at an earlier commit.
+    Earlier,
     Etcd,
     /// The empty server of the load generator.
     Floor,
@@ -39,6 +41,7 @@ impl Kind {
     pub(super) fn name(self) -> &'static str {
         match self {
             Kind::Tenet => "tenet",
+            Kind::Earlier => "earlier",
             Kind::Etcd => "etcd",
             Kind::Floor => "floor",
             Kind::Other(name) => name,
@@ -182,7 +185,7 @@ impl Contender {
         command.args(&self.command).stdin(Stdio::null());
         match self.kind {
             Kind::Floor => command.args(["floor", "--threads", "1", "--listen", &endpoint]),
-            Kind::Tenet | Kind::Etcd => command
+            Kind::Tenet | Kind::Earlier | Kind::Etcd => command
                 .args(flags(place))
                 .arg("--data-dir")
                 .arg(folder.join("data")),
@@ -280,7 +283,7 @@ impl Server {
         while Instant::now() < deadline {
             let ready = match kind {
                 Kind::Floor | Kind::Other(_) => TcpStream::connect(&self.endpoint).is_ok(),
-                Kind::Tenet | Kind::Etcd => is_healthy(&self.endpoint),
+                Kind::Tenet | Kind::Earlier | Kind::Etcd => is_healthy(&self.endpoint),
             };
             if ready {
                 return Ok(());

@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
-use super::steal::{self, Patience};
 use super::store::{Space, compact, start_again};
 use crate::Failure;
 use crate::repo::Repo;
@@ -20,7 +19,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
-A window with more than 2 % of steal is left out, unless calls failed in it; if all are, the least disturbed one is shown. That can hide a stall of the server's own, so judge stalls by the worst of all windows.
+`steal` is the CPU time that the host of the virtual machine took in that window.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core.
 
 ";
@@ -93,31 +92,25 @@ fn beside(
         }
         let took = working.join().expect("the work does not panic")?;
         let (puts, gets): (Vec<_>, Vec<_>) = windows.into_iter().map(Into::into).unzip();
-        let mut reports = [worst(&puts), worst(&gets)];
+        let mut reports = [worst(puts), worst(gets)];
         reports[0]["findings"]["work_s"] = took.as_secs_f64().into();
         Ok(reports)
     })
 }
 
-/// The worst window that counts. Errors are worse than any delay.
-fn worst(windows: &[Value]) -> Value {
+/// The worst window. Errors are worse than any delay.
+fn worst(windows: Vec<Value>) -> Value {
     let errors = |report: &Value| report["errors"].as_object().map_or(0, serde_json::Map::len);
     let delay = |report: &Value| report["latency_us"]["p99.9"].as_f64().unwrap_or(0.0);
-    let counts = |report: &&Value| errors(report) > 0 || Patience::USUAL.accepts(report);
-    let counted = windows.iter().filter(counts);
-    let worse = |a: &&Value, b: &&Value| {
+    let worse = |a: &Value, b: &Value| {
         errors(a)
             .cmp(&errors(b))
             .then(delay(a).total_cmp(&delay(b)))
     };
-    let calmer = |a: &&Value, b: &&Value| steal::percent_of(a).total_cmp(&steal::percent_of(b));
-    let worst = counted.clone().max_by(worse);
-    let worst = worst.or_else(|| windows.iter().min_by(calmer));
-    let mut worst = worst.expect("there is a window").clone();
-    let findings = &mut worst["findings"];
-    findings["counted_percent"] = (100 * counted.count() / windows.len()).into();
-    findings["p999_of_all_ms"] = (windows.iter().map(delay).fold(0.0, f64::max) / 1e3).into();
-    worst
+    windows
+        .into_iter()
+        .max_by(worse)
+        .expect("there is a window")
 }
 
 /// Runs puts and gets for one window.
@@ -145,31 +138,12 @@ fn probe(
 mod tests {
     use super::*;
 
-    fn window(delay_ms: u64, steal: f64, errors: Value) -> Value {
-        let mut report = json!({
-            "latency_us": { "p99.9": delay_ms * 1_000 },
-            "findings": { "steal_percent": steal },
-        });
-        report["errors"] = errors;
-        report
-    }
-
     #[test]
-    fn a_disturbed_window_counts_only_if_calls_failed_or_there_is_no_other() {
-        let [calm, slow, disturbed, stopped] = [(5, 0.0), (20, 1.0), (90, 10.0), (400, 50.0)]
-            .map(|(ms, steal)| window(ms, steal, json!({})));
-        let failed = window(1, 50.0, json!({ "timeout": 1 }));
-        let shown = |windows: &[&Value]| {
-            let worst = worst(&Vec::from_iter(windows.iter().copied().cloned()));
-            let found = &worst["findings"];
-            let (delay, counted) = (&worst["latency_us"]["p99.9"], &found["counted_percent"]);
-            format!("{delay} {counted} {}", found["p999_of_all_ms"])
-        };
-        assert_eq!(
-            shown(&[&calm, &stopped, &slow, &disturbed]),
-            "20000 50 400.0"
-        );
-        assert_eq!(shown(&[&stopped, &disturbed]), "90000 0 400.0");
-        assert_eq!(shown(&[&slow, &failed]), "1000 100 20.0");
+    fn the_slowest_window_counts_unless_calls_failed_in_another() {
+        let window = |us: u64, errors| json!({ "latency_us": { "p99.9": us }, "errors": errors });
+        let mut windows = Vec::from([5, 400, 20].map(|us| window(us, json!({}))));
+        assert_eq!(worst(windows.clone()), windows[1]);
+        windows.insert(0, window(1, json!({ "timeout": 1 })));
+        assert_eq!(worst(windows.clone()), windows[0]);
     }
 }

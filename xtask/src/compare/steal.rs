@@ -58,7 +58,7 @@ impl Patience {
 }
 
 /// The steal during the measurement of a report.
-pub(super) fn percent_of(report: &Value) -> f64 {
+fn percent_of(report: &Value) -> f64 {
     report["findings"]["steal_percent"].as_f64().unwrap_or(0.0)
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::measure::Bench;
 use super::scenario::Measured;
-use super::server::{Contender, Server};
+use super::server::{Contender, Kind, Server};
 use super::slow_disk::with_slow_disk;
 use super::steal::Patience;
 use crate::Failure;
@@ -66,16 +66,18 @@ pub(super) fn threads(
         "lease renewal, 500 streams".to_owned(),
         format!("{leases} --part renew"),
     )?;
-    for (keys_name, keys) in KEYS
-        .into_iter()
-        .filter(|(_, keys)| *keys <= bench.keys(10_000_000))
-    {
+    // An earlier commit is measured with fewer keys and only at full batches, which saves most of its time.
+    let (keys_max, all_clients) = match contender.kind {
+        Kind::Earlier => (bench.keys(1_000_000).min(1_000_000), &[][..]),
+        _ => (bench.keys(10_000_000), &CLIENTS[..]),
+    };
+    for (keys_name, keys) in KEYS.into_iter().filter(|(_, keys)| *keys <= keys_max) {
         let space = format!("--key-size 24 --key-space-size {keys} --warm-up 0s");
         let fill = format!("--order sequential --total {keys} --conns 8 --clients 1000");
         bench.run(server, &format!("put --val-size 64 {space} {fill}"))?;
         bench.settle();
         for (call, words) in [("put", "put --val-size 256"), ("get", "range")] {
-            for (clients_name, clients) in CLIENTS {
+            for &(clients_name, clients) in all_clients {
                 let load = format!(
                     "--conns {} --clients {clients} --duration {time}",
                     clients.min(8)
