@@ -259,6 +259,7 @@ const BY_THREAD: &str = "\
 CPU time of each thread of one member in us per operation, from `/proc/PID/task/*/schedstat`, with random keys.
 `batch` is the mean number of writes in a sync of the WAL. It depends on how long a sync takes, so full batches need a slow disk: a cgroup allows 100 writes a second there.
 More cores help the workers. Each other thread works alone, so the slowest of them sets the ceiling, in thousands of operations a second: a computed limit, not a measured rate.
+An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 ";
 
 fn threads_table(raw: &Value) -> String {
@@ -531,7 +532,7 @@ mod tests {
 
     #[test]
     fn medians_are_compared_and_failures_are_shown() {
-        let many = MANY_CLIENTS;
+        let many = "put, 64 connections x 16,000 clients";
         let peak = "put, 8 connections x 1,000 clients";
         let raw = json!({"group": "steady", "rounds": 3, "machine": {}, "runs": [
             run("tenet", peak, 50_000.0, 0),
@@ -557,12 +558,11 @@ mod tests {
 
     #[test]
     fn an_earlier_commit_stands_beside_the_server_and_is_not_mixed_with_it() {
-        let mut runs = [("tenet", 2), ("earlier", 5)].map(|(server, applier_us)| {
+        let runs = [("tenet", 2), ("earlier", 5)].map(|(server, applier_us)| {
             let mut run = run(server, "put", 1_000.0, 0);
             run["report"]["findings"]["applier"] = applier_us.into();
             run
         });
-        runs.reverse();
         let text = |group| section(&json!({"group": group, "earlier": "abc", "runs": runs}));
         let (steady, threads) = (text("steady"), text("threads"));
         assert!(steady.contains("| figure | tenet | abc |\n"), "{steady}");
