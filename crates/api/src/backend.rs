@@ -18,7 +18,7 @@ use std::task::Waker;
 use tenet_base::ids::MemberId;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
-use tenet_proto::{ApiError, Versions};
+use tenet_proto::{ApiError, Parted, Versions};
 
 /// A backend. A clone is another handle to the same backend.
 pub trait Backend:
@@ -161,6 +161,21 @@ pub trait WatchStream: Send + 'static {
         budget_bytes: usize,
         out: &mut Vec<Bytes>,
     ) -> Result<Pulled, ApiError>;
+    /// Does the same, but may leave events apart that several responses share.
+    ///
+    /// # Errors
+    /// As [`WatchStream::pull`].
+    fn pull_parted(
+        &mut self,
+        waker: &Waker,
+        budget_bytes: usize,
+        out: &mut Vec<Parted>,
+    ) -> Result<Pulled, ApiError> {
+        let mut whole = Vec::new();
+        let pulled = self.pull(waker, budget_bytes, &mut whole);
+        out.extend(whole.into_iter().map(Parted::from));
+        pulled
+    }
     /// Does the same after [`Pulled::Cold`], waiting for the disk. More responses may follow.
     fn pull_waiting(
         self,

@@ -9,13 +9,13 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::WatchRequest;
+use tenet_proto::{ApiError, Parted};
 
 /// A watch stream that can be polled.
 pub struct PolledWatches<S> {
     state: State<S>,
-    pulled: Vec<Bytes>,
+    pulled: Vec<Parted>,
 }
 
 type Reading<S> = Pin<Box<dyn Future<Output = Result<(S, Vec<Bytes>), ApiError>> + Send>>;
@@ -67,10 +67,26 @@ impl<S: WatchStream> PolledWatches<S> {
         budget_bytes: usize,
         out: &mut VecDeque<Bytes>,
     ) -> Result<bool, ApiError> {
+        let mut parted = VecDeque::new();
+        let more = self.pull_parted(cx, budget_bytes, &mut parted);
+        out.extend(parted.into_iter().map(Bytes::from));
+        more
+    }
+
+    /// Like [`PolledWatches::pull`], but may leave events apart that several responses share.
+    ///
+    /// # Errors
+    /// As [`PolledWatches::pull`].
+    pub fn pull_parted(
+        &mut self,
+        cx: &mut Context<'_>,
+        budget_bytes: usize,
+        out: &mut VecDeque<Parted>,
+    ) -> Result<bool, ApiError> {
         loop {
             match std::mem::replace(&mut self.state, State::Failed) {
                 State::Ready(mut stream) => {
-                    let pulled = stream.pull(cx.waker(), budget_bytes, &mut self.pulled)?;
+                    let pulled = stream.pull_parted(cx.waker(), budget_bytes, &mut self.pulled)?;
                     out.extend(self.pulled.drain(..));
                     if pulled != Pulled::Cold {
                         self.state = State::Ready(stream);
@@ -86,7 +102,7 @@ impl<S: WatchStream> PolledWatches<S> {
                     };
                     let (stream, responses) = read?;
                     self.state = State::Ready(stream);
-                    out.extend(responses);
+                    out.extend(responses.into_iter().map(Parted::from));
                     return Ok(true);
                 }
                 State::Failed => return Err(ApiError::Stopped),

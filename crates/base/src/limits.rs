@@ -161,6 +161,10 @@ pub const WATCH_RESPONSE_BYTES: usize = 512 * 1024;
 pub const WATCH_RUN_BYTES_MAX: usize = 64 * 1024;
 /// Changes that a watch examines in one step while it catches up.
 pub const WATCH_STEP_CHANGES: usize = 10_000;
+/// Steps of watches that catch up which are kept for other watches of the same keys.
+pub const WATCH_KEPT_STEPS_MAX: usize = 32;
+/// Bytes of the events of such a step. Only a large revision makes one larger, and then it is not kept.
+pub const WATCH_KEPT_STEP_BYTES_MAX: usize = 2 * WATCH_RESPONSE_BYTES;
 /// Revisions that a watch may still miss when it rejoins the live watches.
 pub const WATCH_GAP_REVISIONS_MAX: i64 = 128;
 /// Time after which the waiting changes of a watch stream that reads nothing are dropped; a

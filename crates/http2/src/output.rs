@@ -2,10 +2,14 @@
 
 use crate::frame::{HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, Reason, StreamId, flag, kind};
 use crate::hpack::{Encoder, Fields};
-use tenet_base::limits::{CONNECTION_CONTROL_BYTES_MAX, CONNECTION_FRAMED_BYTES};
+use tenet_base::limits::{
+    CONNECTION_CONTROL_BYTES_MAX, CONNECTION_FRAMED_BYTES, RESPONSE_PIECE_BYTES,
+};
 
 /// A buffer up to this size is kept while it is empty.
 const KEPT_BYTES_MAX: usize = 16 * 1024;
+/// The size of a buffer that has taken a last piece, with the headers of its frames.
+const FULL_BYTES: usize = CONNECTION_FRAMED_BYTES + RESPONSE_PIECE_BYTES + 1024;
 
 /// The frames that wait for the socket.
 #[derive(Debug)]
@@ -76,13 +80,26 @@ impl Output {
     pub(crate) fn data(&mut self, stream: StreamId, mut data: &[u8], ends: bool) {
         self.has_responded = true;
         let frames = data.len() / PAYLOAD_BYTES_MAX + 1;
-        self.bytes.reserve(data.len() + frames * HEADER_BYTES);
+        self.reserve(data.len() + frames * HEADER_BYTES);
         while data.len() > PAYLOAD_BYTES_MAX {
             self.frame(kind::DATA, 0, stream, &data[..PAYLOAD_BYTES_MAX]);
             data = &data[PAYLOAD_BYTES_MAX..];
         }
         let flags = if ends { flag::END_STREAM } else { 0 };
         self.frame(kind::DATA, flags, stream, data);
+    }
+
+    #[inline]
+    fn reserve(&mut self, more_bytes: usize) {
+        let len = self.bytes.len();
+        // A buffer that has come so far is usually filled, and each doubling would copy it.
+        let is_growing = len > KEPT_BYTES_MAX && len + more_bytes > self.bytes.capacity();
+        let full = if is_growing {
+            FULL_BYTES.saturating_sub(len)
+        } else {
+            0
+        };
+        self.bytes.reserve(more_bytes.max(full));
     }
 
     /// Adds a HEADERS frame, and CONTINUATION frames if the block does not fit.

@@ -21,7 +21,7 @@ use tenet_browse::Timeline;
 use tenet_member::AuthInfo;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
-use tenet_proto::{ApiError, Versions};
+use tenet_proto::{ApiError, Parted, Versions};
 use tenet_runtime::{DirectorySize, Node};
 
 /// The backend. Cheap to clone.
@@ -274,6 +274,15 @@ impl WatchStream for Watches {
         out: &mut Vec<Bytes>,
     ) -> Result<Pulled, ApiError> {
         pulled(self.watches.pull(waker, budget_bytes, out))
+    }
+
+    fn pull_parted(
+        &mut self,
+        waker: &Waker,
+        budget_bytes: usize,
+        out: &mut Vec<Parted>,
+    ) -> Result<Pulled, ApiError> {
+        pulled(self.watches.pull_parted(waker, budget_bytes, out))
     }
 
     async fn pull_waiting(self, budget_bytes: usize) -> Result<(Self, Vec<Bytes>), ApiError> {

@@ -13,6 +13,7 @@ pub use prost;
 
 pub mod error;
 pub mod nested;
+mod parted;
 pub mod peer;
 pub mod raftpb;
 mod request_header;
@@ -20,6 +21,7 @@ mod secrets;
 mod versions;
 
 pub use error::{ApiError, Code};
+pub use parted::Parted;
 pub use versions::Versions;
 
 /// The beginning of the error in a member's status while it must not join its cluster; the reason

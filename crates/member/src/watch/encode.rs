@@ -6,7 +6,9 @@
 
 use crate::identity::Identity;
 use bytes::Bytes;
+use std::sync::Arc;
 use tenet_mvcc::Event;
+use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::{ResponseHeader, WatchResponse};
 use tenet_proto::prost::Message as _;
 use tenet_proto::prost::encoding::{encode_varint, encoded_len_varint};
@@ -18,21 +20,59 @@ const EVENT_KV: u8 = (2 << 3) | 2;
 const EVENT_PREV_KV: u8 = (3 << 3) | 2;
 const KV_MOD_REVISION: u8 = 3 << 3;
 
+/// From this size on a response refers to its events instead of having a copy.
+const SHARED_BYTES_MIN: usize = 4 * 1024;
+
 /// The encoded events of one response.
 #[derive(Debug, Default)]
 pub(super) struct Events {
     bytes: Vec<u8>,
-    /// The end of each event in `bytes`.
-    ends: Vec<usize>,
+    ends: Vec<End>,
 }
 
-impl Events {
+/// The end of an event in the bytes of all.
+#[derive(Clone, Copy, Debug)]
+struct End {
+    offset: usize,
+    revision: i64,
+}
+
+/// The last events of some [`Events`], or all of them.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Suffix<'a> {
+    all: &'a Arc<Events>,
+    /// The offset of its first event.
+    start: usize,
+    ends: &'a [End],
+}
+
+impl Suffix<'_> {
     pub(super) fn len(&self) -> usize {
         self.ends.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.ends.is_empty()
+    }
+}
+
+impl Events {
+    pub(super) fn all(self: &Arc<Self>) -> Suffix<'_> {
+        self.suffix(0)
+    }
+
+    /// The events from `revision` on.
+    pub(super) fn since(self: &Arc<Self>, revision: i64) -> Suffix<'_> {
+        self.suffix(self.ends.partition_point(|end| end.revision < revision))
+    }
+
+    fn suffix(self: &Arc<Self>, first: usize) -> Suffix<'_> {
+        let (before, ends) = self.ends.split_at(first);
+        Suffix {
+            all: self,
+            start: before.last().map_or(0, |end| end.offset),
+            ends,
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -76,7 +116,19 @@ impl Events {
             encode_varint(kv.len() as u64, out);
             out.extend_from_slice(kv);
         }
-        self.ends.push(out.len());
+        self.ends.push(End {
+            offset: out.len(),
+            revision: event.revision.0,
+        });
+    }
+}
+
+/// Keeps events alive for the responses that refer to their bytes.
+struct Owner(Arc<Events>);
+
+impl AsRef<[u8]> for Owner {
+    fn as_ref(&self) -> &[u8] {
+        &self.0.bytes
     }
 }
 
@@ -104,32 +156,39 @@ pub(super) fn response(response: &WatchResponse) -> Bytes {
 /// `cut_at` it is split into fragments smaller than that, unless a single event is larger.
 pub(super) fn push_responses(
     head: &WatchResponse,
-    events: &Events,
+    events: Suffix<'_>,
     cut_at: Option<usize>,
-    out: &mut Vec<Bytes>,
+    out: &mut Vec<Parted>,
 ) {
-    let len = head.encoded_len() + events.bytes();
+    let bytes = &events.all.bytes;
+    let all = &bytes[events.start..];
+    let len = head.encoded_len() + all.len();
     let Some(max) = cut_at.filter(|max| len >= *max && events.len() > 1) else {
+        if all.len() >= SHARED_BYTES_MIN {
+            let shared = Bytes::from_owner(Owner(Arc::clone(events.all))).slice(events.start..);
+            return out.push(Parted {
+                own: response(head),
+                shared,
+            });
+        }
         let mut message = Vec::with_capacity(len);
         head.encode_raw(&mut message);
-        message.extend_from_slice(&events.bytes);
-        out.push(message.into());
-        return;
+        message.extend_from_slice(all);
+        return out.push(Bytes::from(message).into());
     };
     let head = head.encode_to_vec();
-    let mut start = 0;
-    let mut rest = &events.ends[..];
+    let (mut start, mut rest) = (events.start, events.ends);
     while !rest.is_empty() {
         let room = max.saturating_sub(head.len() + FRAGMENT.len());
-        let fit = rest.partition_point(|end| end - start < room).max(1);
-        let end = rest[fit - 1];
+        let fit = rest.partition_point(|end| end.offset - start < room).max(1);
+        let end = rest[fit - 1].offset;
         rest = &rest[fit..];
         let mut message = head.clone();
         if !rest.is_empty() {
             message.extend_from_slice(&FRAGMENT);
         }
-        message.extend_from_slice(&events.bytes[start..end]);
-        out.push(message.into());
+        message.extend_from_slice(&bytes[start..end]);
+        out.push(Bytes::from(message).into());
         start = end;
     }
 }
@@ -153,7 +212,7 @@ mod tests {
         }
     }
 
-    fn events(count: usize) -> (Events, Vec<mvccpb::Event>) {
+    fn events(count: usize) -> (Arc<Events>, Vec<mvccpb::Event>) {
         let (mut events, mut wanted) = (Events::default(), Vec::new());
         for number in 0..count {
             let prev = (number % 3 == 0).then(|| kv(number + 50));
@@ -193,7 +252,7 @@ mod tests {
                 prev_kv: prev,
             });
         }
-        (events, wanted)
+        (Arc::new(events), wanted)
     }
 
     fn head() -> WatchResponse {
@@ -210,10 +269,18 @@ mod tests {
 
     #[test]
     fn responses_equal_the_encoding_of_prost() {
-        for count in [1, 2, 40] {
-            let (events, wanted) = events(count);
+        for (count, left_out) in [(1, 0), (3, 1), (40, 0), (40, 7)] {
+            let (events, mut wanted) = events(count);
+            wanted.drain(..left_out);
             let mut out = Vec::new();
-            push_responses(&head(), &events, None, &mut out);
+            push_responses(
+                &head(),
+                events.since(kv(left_out).mod_revision),
+                None,
+                &mut out,
+            );
+            assert_eq!(out[0].shared.is_empty(), count < 40);
+            let out = Vec::from_iter(out.into_iter().map(Bytes::from));
             let wanted = WatchResponse {
                 events: wanted,
                 ..head()
@@ -225,9 +292,17 @@ mod tests {
     #[test]
     fn fragments_are_below_the_limit_and_hold_all_events_in_order() {
         let (events, wanted) = events(40);
-        for max in [1, 100, 500, 2_000, 1_000_000] {
+        let sizes = [1, 100, 500, 2_000, 1_000_000].into_iter();
+        for (max, left_out) in sizes.flat_map(|max| [(max, 0), (max, 7)]) {
+            let (first, wanted) = (kv(left_out), &wanted[left_out..]);
             let mut out = Vec::new();
-            push_responses(&head(), &events, Some(max), &mut out);
+            push_responses(
+                &head(),
+                events.since(first.mod_revision),
+                Some(max),
+                &mut out,
+            );
+            let out = Vec::from_iter(out.into_iter().map(Bytes::from));
             let parts: Vec<WatchResponse> = out
                 .iter()
                 .map(|part| WatchResponse::decode(&part[..]).unwrap())

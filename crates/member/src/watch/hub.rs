@@ -3,6 +3,7 @@
 use super::inbox::{Changes, Inbox, Item, WatchRef};
 use super::session::WatchSession;
 use super::slab::Slab;
+use super::steps::Steps;
 use crate::identity::Identity;
 use crate::progress::Progress;
 use bytes::Bytes;
@@ -63,6 +64,7 @@ pub(super) struct Shared {
     pub(super) views: StateViews,
     pub(super) options: WatchOptions,
     pub(super) hub: Mutex<Hub>,
+    pub(super) steps: Steps,
     pub(super) events: AtomicU64,
     /// The time of the last tick.
     pub(super) now_ms: AtomicU64,
@@ -88,6 +90,7 @@ impl WatchHub {
             views,
             options,
             hub: Mutex::new(Hub::new(routed, options.seed)),
+            steps: Steps::default(),
             events: AtomicU64::new(0),
             now_ms: AtomicU64::new(0),
         }))
@@ -129,6 +132,7 @@ impl WatchHub {
         self.0.now_ms.store(now_ms, Ordering::Relaxed);
         self.0.hub.lock().tick(now_ms, interval_ms, &mut wakes);
         wake(wakes);
+        self.0.steps.tick();
     }
 
     /// The metrics of watches.
@@ -220,8 +224,17 @@ pub(super) struct WatchSpec {
     pub(super) fragment: bool,
 }
 
+impl WatchSpec {
+    /// Whether both get the same events, with the same content.
+    pub(super) fn has_same_events(&self, other: &WatchSpec) -> bool {
+        self.interest == other.interest
+            && self.filter == other.filter
+            && self.prev_kv == other.prev_kv
+    }
+}
+
 /// The kinds of changes that are filtered out.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Filter {
     pub(super) no_put: bool,
     pub(super) no_delete: bool,

@@ -2,22 +2,24 @@
 
 use super::encode::Events;
 use super::hub::WatchSpec;
+use super::steps::{Step, Steps};
+use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Revision, limits};
 use tenet_mvcc::{Event, MvccError, View};
 use tenet_store::{ReadError, ReadMode};
 
 /// The result of one step.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) enum CatchUp {
-    /// All wanted events before this revision were read.
-    Until(i64),
+    /// It has the next events, and may begin before the cursor.
+    Step(Arc<Step>),
     /// The cursor is below this compact revision.
     Compacted(i64),
 }
 
-/// Appends the events that a watch wants from revision `cursor` on to `events`: up to the newest
-/// revision, or as many as fit into one response or one step.
+/// The events that a watch wants from revision `cursor` on: up to the newest revision, or as many as
+/// fit into one response or one step. They are read only if none of the kept `steps` has them.
 ///
 /// # Errors
 /// If a value is damaged, or has to be waited for and `mode` does not allow it.
@@ -26,11 +28,14 @@ pub(super) fn read(
     cursor: i64,
     view: &View,
     mode: ReadMode,
-    events: &mut Events,
+    steps: &Steps,
 ) -> Result<CatchUp, ReadError> {
     let compacted = view.compact_revision().map_or(-1, |at| at.0);
     if cursor < compacted {
         return Ok(CatchUp::Compacted(compacted));
+    }
+    if let Some(step) = steps.find(spec, cursor, view) {
+        return Ok(CatchUp::Step(step));
     }
     let from = Revision(cursor);
     let newest = view.revision().0;
@@ -38,7 +43,7 @@ pub(super) fn read(
         spec,
         view,
         mode,
-        events,
+        events: Events::default(),
         revision: 0,
         revisions: 0,
         visited: 0,
@@ -50,14 +55,21 @@ pub(super) fn read(
         Some(history) => taking.take(view.events_of(&history, mode))?,
         None => taking.take(view.events(from, mode))?,
     };
-    Ok(CatchUp::Until(found.unwrap_or(newest + 1)))
+    let step = Arc::new(Step {
+        spec: spec.clone(),
+        revisions: cursor..found.unwrap_or(newest + 1),
+        compact_revision: view.compact_revision(),
+        events: Arc::new(taking.events),
+    });
+    steps.keep(&step);
+    Ok(CatchUp::Step(step))
 }
 
 struct Taking<'a> {
     spec: &'a WatchSpec,
     view: &'a View,
     mode: ReadMode,
-    events: &'a mut Events,
+    events: Events,
     /// The current revision.
     revision: i64,
     /// Number of revisions with events that were taken.
@@ -92,7 +104,7 @@ impl Taking<'_> {
                 continue;
             }
             if self.spec.interest.covers(&event.key) && self.spec.filter.passes(&event) {
-                push(self.spec, &event, self.view, self.mode, self.events)?;
+                push(self.spec, &event, self.view, self.mode, &mut self.events)?;
                 self.revisions += usize::from(taken_of != event.revision.0);
                 taken_of = event.revision.0;
             }

@@ -25,6 +25,7 @@ mod inbox;
 mod lag;
 mod session;
 mod slab;
+mod steps;
 #[cfg(test)]
 mod tests;
 

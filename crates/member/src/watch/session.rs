@@ -1,6 +1,6 @@
 //! One watch stream of a client: handles its requests and encodes its responses.
 
-use super::encode::{self, Events};
+use super::encode::{self, Events, Suffix};
 use super::hub::{Filter, Shared, WatchSpec, Watcher};
 use super::inbox::{Changes, Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
@@ -14,10 +14,10 @@ use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Revision, limits};
 use tenet_mvcc::{Interest, View};
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_create_request::FilterType;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use tenet_proto::{ApiError, Parted};
 use tenet_state::{Access, Auth, Authorized};
 use tenet_store::{ReadError, ReadMode};
 
@@ -83,15 +83,35 @@ struct Lag {
 struct Memo {
     /// Their places, and whether they have previous values. `None` if they suit no other watch.
     of: Option<(Changes, bool)>,
-    events: Events,
+    events: Option<Arc<Events>>,
 }
 
 impl Memo {
-    /// Empties it for the next response.
-    fn clear(&mut self) -> &mut Events {
+    /// The events of `changes`, and the last revision that they cover.
+    fn read(
+        &mut self,
+        changes: Changes,
+        spec: &WatchSpec,
+        from: (&View, ReadMode),
+    ) -> Result<(&Arc<Events>, i64), ReadError> {
+        let (wanted, (_, last)) = (Some((changes, spec.prev_kv)), changes.revisions());
+        let events = self.events.get_or_insert_default();
+        if self.of == wanted {
+            return Ok((events, last));
+        }
         self.of = None;
-        self.events.clear();
-        &mut self.events
+        // A response that is not sent yet may refer to them.
+        if Arc::get_mut(events).map(Events::clear).is_none() {
+            *events = Arc::default();
+        }
+        let sent = read(
+            changes,
+            spec,
+            from,
+            Arc::get_mut(events).expect("not shared"),
+        )?;
+        self.of = wanted.filter(|_| sent == last && changes.are_all_wanted());
+        Ok((events, sent))
     }
 }
 
@@ -160,13 +180,27 @@ impl WatchSession {
         mode: ReadMode,
         out: &mut Vec<Bytes>,
     ) -> Pulled {
+        let mut parted = Vec::new();
+        let pulled = self.pull_parted(waker, budget_bytes, mode, &mut parted);
+        out.extend(parted.into_iter().map(Bytes::from));
+        pulled
+    }
+
+    /// Like [`WatchSession::pull`], without a copy of the events for each long response.
+    pub fn pull_parted(
+        &mut self,
+        waker: &Waker,
+        budget_bytes: usize,
+        mode: ReadMode,
+        out: &mut Vec<Parted>,
+    ) -> Pulled {
         let mut budget = Budget {
             left: budget_bytes,
             seen: out.len(),
         };
         let now_ms = self.shared.now_ms.load(Ordering::Relaxed);
         loop {
-            out.extend(self.answers.drain(..));
+            out.extend(self.answers.drain(..).map(Parted::from));
             while budget.is_left(out) {
                 let held = self.held.take();
                 let Some(item) = held.or_else(|| self.inbox.pop(now_ms)) else {
@@ -360,7 +394,7 @@ impl WatchSession {
         &mut self,
         item: &Item,
         mode: ReadMode,
-        out: &mut Vec<Bytes>,
+        out: &mut Vec<Parted>,
     ) -> Result<(), ReadError> {
         match *item {
             Item::Changes {
@@ -384,7 +418,7 @@ impl WatchSession {
                 };
                 if holds {
                     let id = watch.map_or(NO_WATCH, |watch| watch.id);
-                    out.push(encode::response(&self.head(revision, id)));
+                    out.push(encode::response(&self.head(revision, id)).into());
                 }
             }
             Item::RightsChanged => self.check_rights(&self.shared.views.load().cluster.auth),
@@ -403,19 +437,15 @@ impl WatchSession {
         watch: WatchRef,
         changes: Changes,
         (view, mode): (&Arc<View>, ReadMode),
-        out: &mut Vec<Bytes>,
+        out: &mut Vec<Parted>,
     ) -> Result<(), ReadError> {
         let found = self.watches.get(&watch.id);
         let Some(Watch { spec, .. }) = found.filter(|found| found.epoch == watch.epoch) else {
             return Ok(());
         };
         let (_, last) = changes.revisions();
-        let mut sent = last;
-        let wanted = Some((changes, spec.prev_kv));
-        if self.memo.of != wanted {
-            sent = read(changes, spec, (view, mode), self.memo.clear())?;
-            self.memo.of = wanted.filter(|_| sent == last && changes.are_all_wanted());
-        }
+        let (events, sent) = self.memo.read(changes, spec, (view, mode))?;
+        let events = Arc::clone(events);
         if sent < last {
             let (first, view) = (sent + 1, Arc::clone(view));
             let changes = Changes::Run { first, last };
@@ -426,7 +456,7 @@ impl WatchSession {
             });
         }
         let head = self.head(sent, watch.id);
-        send(&self.shared, &head, &self.memo.events, spec.fragment, out);
+        send(&self.shared, &head, events.all(), spec.fragment, out);
         Ok(())
     }
 
@@ -434,7 +464,7 @@ impl WatchSession {
         &mut self,
         mut lag: Lag,
         mode: ReadMode,
-        out: &mut Vec<Bytes>,
+        out: &mut Vec<Parted>,
     ) -> Result<(), ReadError> {
         let Some(slot) = self.watch(lag.watch).and_then(|watch| watch.slot) else {
             return Ok(());
@@ -448,18 +478,19 @@ impl WatchSession {
         }
         let keys = view.keys(Authorized::internal());
         let spec = &self.watches[&lag.watch.id].spec;
-        let found = lag::read(spec, lag.cursor, keys, mode, self.memo.clear())?;
-        let next = match found {
+        let found = lag::read(spec, lag.cursor, keys, mode, &self.shared.steps)?;
+        let step = match found {
             CatchUp::Compacted(at) => {
                 self.end_compacted(lag.watch.id, at);
                 return Ok(());
             }
-            CatchUp::Until(next) => next,
+            CatchUp::Step(step) => step,
         };
         let revision = view.revision().get();
-        if !self.memo.events.is_empty() {
+        let (events, next) = (step.events.since(lag.cursor), step.revisions.end);
+        if !events.is_empty() {
             let head = self.head(revision, lag.watch.id);
-            send(&self.shared, &head, &self.memo.events, spec.fragment, out);
+            send(&self.shared, &head, events, spec.fragment, out);
         }
         lag.cursor = lag.cursor.max(next);
         let at_head = next > revision;
@@ -506,9 +537,9 @@ struct Budget {
 }
 
 impl Budget {
-    fn is_left(&mut self, out: &[Bytes]) -> bool {
+    fn is_left(&mut self, out: &[Parted]) -> bool {
         for message in &out[self.seen..] {
-            self.left = self.left.saturating_sub(message.len());
+            self.left = self.left.saturating_sub(message.len_bytes());
         }
         self.seen = out.len();
         self.left > 0
@@ -553,9 +584,9 @@ fn read(
 fn send(
     shared: &Shared,
     head: &WatchResponse,
-    events: &Events,
+    events: Suffix<'_>,
     fragment: bool,
-    out: &mut Vec<Bytes>,
+    out: &mut Vec<Parted>,
 ) {
     let count = events.len() as u64;
     shared.events.fetch_add(count, Ordering::Relaxed);

@@ -686,3 +686,59 @@ fn a_watcher_that_reads_late_gets_nothing_from_after_its_rights_ended() {
         );
     }
 }
+
+/// A new session whose watch of the key `a` is created and begins at `start_revision`.
+fn watch_of_the_past(world: &World, start_revision: i64, prev_kv: bool) -> WatchSession {
+    let create = WatchCreateRequest {
+        key: "a".into(),
+        start_revision,
+        prev_kv,
+        ..WatchCreateRequest::default()
+    };
+    let (mut session, request_union) =
+        (world.hub.open(), Some(RequestUnion::CreateRequest(create)));
+    session.request(WatchRequest { request_union }, &AuthInfo::Member);
+    session
+}
+
+#[test]
+fn lagging_watches_of_the_same_events_share_one_read_of_the_history() {
+    let mut world = World::new(1);
+    world.put_each(&["a", "b", "a", "a", "a"], 3_000);
+    world.publish();
+    world.flush();
+    // The values are on the medium, so a watch that must not wait has only what another has read.
+    let without_reading = |world: &World, start, prev_kv| {
+        let (mut session, mut out) = (watch_of_the_past(world, start, prev_kv), Vec::new());
+        let pulled = session.pull(Waker::noop(), usize::MAX, ReadMode::Cached, &mut out);
+        (pulled != Pulled::Cold).then(|| WatchResponse::decode(&out[1][..]).unwrap().events)
+    };
+    assert_eq!(without_reading(&world, 3, true), None);
+    responses(&mut watch_of_the_past(&world, 3, true));
+    assert_eq!(without_reading(&world, 3, true).unwrap(), world.events[2..]);
+    assert_eq!(without_reading(&world, 5, true).unwrap(), world.events[3..]);
+    assert_eq!(without_reading(&world, 2, true), None, "it begins earlier");
+    assert_eq!(
+        without_reading(&world, 3, false),
+        None,
+        "it has other events"
+    );
+
+    world.hub.tick(100);
+    assert!(without_reading(&world, 3, true).is_some());
+    (2..4).for_each(|tick| world.hub.tick(100 * tick));
+    assert_eq!(
+        without_reading(&world, 3, true),
+        None,
+        "the step is dropped"
+    );
+
+    responses(&mut watch_of_the_past(&world, 3, true));
+    world.compact(5);
+    world.publish();
+    assert_eq!(
+        without_reading(&world, 5, true),
+        None,
+        "a previous value is compacted"
+    );
+}

@@ -5,8 +5,8 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_member::{AuthInfo, Progress, Pulled, WatchSession};
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::WatchRequest;
+use tenet_proto::{ApiError, Parted};
 use tenet_store::ReadMode;
 
 /// The watches of one client stream.
@@ -50,6 +50,19 @@ impl Watches {
         let pulled = self
             .session
             .pull(waker, budget_bytes, ReadMode::Cached, out);
+        self.checked(pulled)
+    }
+
+    /// Like [`Watches::pull`], without a copy of the events for each long response.
+    pub fn pull_parted(
+        &mut self,
+        waker: &Waker,
+        budget_bytes: usize,
+        out: &mut Vec<Parted>,
+    ) -> Pulled {
+        let pulled = self
+            .session
+            .pull_parted(waker, budget_bytes, ReadMode::Cached, out);
         self.checked(pulled)
     }
 

@@ -7,13 +7,13 @@ use super::duplex::Session;
 use super::exchange::{Exchange, fits};
 use super::outbox::Outbox;
 use super::sides::{Incoming, Outgoing};
-use bytes::Bytes;
 use std::collections::VecDeque;
 use std::task::{Context, Poll};
 use tenet_api::{
     AuditedWatches, Backend, Call, Front, Method, PolledWatches, Record, Status, WatchStream,
 };
 use tenet_base::limits;
+use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::WatchRequest;
 
 /// Serves the watches of a client until the call ends.
@@ -33,7 +33,7 @@ struct Watches<S> {
     stream: PolledWatches<S>,
     audited: Option<AuditedWatches>,
     /// Responses that wait for room in the outbox.
-    ready: VecDeque<Bytes>,
+    ready: VecDeque<Parted>,
 }
 
 impl<S: WatchStream> Session for Watches<S> {
@@ -58,10 +58,14 @@ impl<S: WatchStream> Session for Watches<S> {
         while out.has_room() {
             if let Some(response) = self.ready.pop_front() {
                 // All events of a revision come in one message, unless the client wants fragments.
-                if let Err(status) = fits(response.len() as u64, Method::WatchWatch) {
+                if let Err(status) = fits(response.len_bytes() as u64, Method::WatchWatch) {
                     return Poll::Ready(status);
                 }
-                out.parted(0, |_| (), &response);
+                let Parted { own, shared } = &response;
+                match shared.is_empty() {
+                    true => out.parted(0, |_| (), own),
+                    false => out.parted(own.len(), |out| out.extend_from_slice(own), shared),
+                }
                 gave = true;
                 continue;
             }
@@ -70,7 +74,7 @@ impl<S: WatchStream> Session for Watches<S> {
             }
             more = match self
                 .stream
-                .pull(cx, limits::STREAM_TURN_BYTES, &mut self.ready)
+                .pull_parted(cx, limits::STREAM_TURN_BYTES, &mut self.ready)
             {
                 Ok(more) => more,
                 Err(error) => return Poll::Ready(error.into()),
@@ -91,6 +95,7 @@ impl<S: WatchStream> Session for Watches<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
     use std::task::Waker;
     use tenet_api::Pulled;
     use tenet_proto::ApiError;
