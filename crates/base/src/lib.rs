@@ -7,6 +7,7 @@
 #[cfg(all(feature = "instrumented", not(debug_assertions)))]
 compile_error!("known bugs are not for releases: build without the feature `instrumented`");
 
+pub mod cache_lines;
 pub mod counters;
 pub mod crc;
 pub mod directory;

@@ -1,6 +1,7 @@
 //! Checks every invariant of an index, for tests.
 
 use super::inner::SepRef;
+use super::starts::Starts;
 use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Tree};
 use tenet_store::Rev;
 
@@ -52,6 +53,7 @@ impl Check {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
                 assert!(root || !leaf.entries.is_empty(), "an empty leaf");
+                assert_eq!(leaf.starts, Starts::of(&leaf.entries));
                 let overwrites = leaf.overwrites.up_to(self.newest).count();
                 let has_superseded = child.sum.entries > child.sum.live;
                 assert!(

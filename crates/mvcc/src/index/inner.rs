@@ -6,9 +6,9 @@
 //! history of a key holds the whole key and a revision. Versions of a node share their separators
 //! until a child is added or removed.
 
-use super::prefetch::lines;
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use std::sync::Arc;
+use tenet_base::cache_lines::lines;
 use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_store::Rev;
 
@@ -76,6 +76,8 @@ struct Head(u64);
 
 impl Head {
     const LONG: u8 = 2 * HEAD_BYTES as u8;
+    /// Above that of every position.
+    const UNUSED: Head = Head(u64::MAX);
 
     #[inline]
     fn new(key: &[u8], common: usize, rev: Rev) -> Head {
@@ -102,13 +104,14 @@ impl Head {
 
 /// The separators of a node, one fewer than it has children.
 ///
-/// A search first compares their heads, which are adjacent in memory, and reads whole separators only
-/// where these do not decide.
-#[derive(Clone, Debug, Default)]
+/// A search first compares their heads, which are part of the node, so that it has the next node after
+/// two cache misses. It reads whole separators only where the heads do not decide.
+#[derive(Clone, Debug)]
 pub(super) struct Seps {
-    heads: Vec<Head>,
-    bytes: Vec<u8>,
-    items: Vec<(u32, Rev)>,
+    /// One more than usual, for a node that is about to be split.
+    heads: [Head; INNER_CHILDREN_MAX],
+    bytes: Arc<[u8]>,
+    items: Arc<[(u32, Rev)]>,
     /// The length of the prefix common to all separators.
     common: usize,
 }
@@ -132,31 +135,36 @@ impl Seps {
     }
 
     pub(super) fn build<'a>(seps: impl Iterator<Item = SepRef<'a>> + Clone) -> Seps {
-        let bytes = seps.clone().map(|sep| sep.key.len()).sum();
-        let count = seps.clone().count();
-        let mut built = Seps {
-            heads: Vec::with_capacity(count),
-            bytes: Vec::with_capacity(bytes),
-            items: Vec::with_capacity(count),
-            common: 0,
-        };
-        if let (Some(first), Some(last)) = (seps.clone().next(), seps.clone().last()) {
-            built.common = KeyRef::of(first.key).common_len(&KeyRef::of(last.key));
+        let edges = seps.clone().next().zip(seps.clone().last());
+        let common = edges.map_or(0, |(first, last)| {
+            KeyRef::of(first.key).common_len(&KeyRef::of(last.key))
+        });
+        let mut heads = [Head::UNUSED; INNER_CHILDREN_MAX];
+        let mut bytes = Vec::with_capacity(seps.clone().map(|sep| sep.key.len()).sum());
+        let mut items = Vec::with_capacity(INNER_CHILDREN_MAX);
+        for (at, sep) in seps.enumerate() {
+            heads[at] = Head::new(sep.key, common, sep.rev);
+            bytes.extend_from_slice(sep.key);
+            let end = u32::try_from(bytes.len()).expect("separators fit in 4 GB");
+            items.push((end, sep.rev));
         }
-        for sep in seps {
-            built.heads.push(Head::new(sep.key, built.common, sep.rev));
-            built.bytes.extend_from_slice(sep.key);
-            let end = u32::try_from(built.bytes.len()).expect("separators fit in 4 GB");
-            built.items.push((end, sep.rev));
+        Seps {
+            heads,
+            bytes: bytes.into(),
+            items: items.into(),
+            common,
         }
-        built
     }
 
-    /// Loads what a search reads first into the cache. The result has no meaning.
-    pub(super) fn load(&self) -> usize {
+    /// Loads the heads into the cache. The result has no meaning.
+    pub(super) fn load_heads(&self) -> usize {
         let heads = lines(&self.heads).chain(self.heads.last());
-        let first = self.bytes.first().copied().unwrap_or_default();
-        heads.fold(first.into(), |sum, head| sum ^ head.0 as usize)
+        heads.fold(self.common, |sum, head| sum ^ head.0 as usize)
+    }
+
+    /// Loads the start of the common prefix into the cache. The result has no meaning.
+    pub(super) fn load_prefix(&self) -> usize {
+        self.bytes.first().copied().unwrap_or_default().into()
     }
 
     /// The number of separators at or before the position.
@@ -185,19 +193,10 @@ impl Seps {
 }
 
 /// An inner node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Inner {
-    pub(super) seps: Arc<Seps>,
+    pub(super) seps: Seps,
     pub(super) children: Vec<Child>,
-}
-
-impl Clone for Inner {
-    fn clone(&self) -> Self {
-        Inner {
-            seps: Arc::clone(&self.seps),
-            children: self.children.clone(),
-        }
-    }
 }
 
 impl Inner {
@@ -206,7 +205,7 @@ impl Inner {
         seps: impl Iterator<Item = SepRef<'a>> + Clone,
         children: Vec<Child>,
     ) -> Inner {
-        let seps = Arc::new(Seps::build(seps));
+        let seps = Seps::build(seps);
         assert!(
             seps.len() + 1 == children.len(),
             "an index node of {} children got {} separators",
@@ -236,7 +235,7 @@ impl Inner {
         let before = (0..at).filter_map(|at| self.seps.get(at));
         let after = (at..self.seps.len()).filter_map(|at| self.seps.get(at));
         let all = before.chain(std::iter::once(sep.as_ref())).chain(after);
-        self.seps = Arc::new(Seps::build(all));
+        self.seps = Seps::build(all);
         self.children.reserve_exact(1);
         self.children.insert(at + 1, child);
     }
@@ -252,9 +251,9 @@ impl Inner {
         let at = if new == len - 1 { len - 1 } else { len / 2 };
         let right = self.children.split_off(at);
         self.children.shrink_to_fit();
-        let seps = std::mem::take(&mut self.seps);
+        let seps = self.seps.clone();
         let sep = |at: usize| seps.get(at).expect("in range");
-        self.seps = Arc::new(Seps::build((0..at - 1).map(sep)));
+        self.seps = Seps::build((0..at - 1).map(sep));
         let right = Inner::build((at..len - 1).map(sep), right);
         (sep(at - 1).to_sep(), right)
     }
@@ -276,10 +275,8 @@ impl Inner {
 
     pub(super) fn heap_bytes(&self) -> usize {
         self.children.capacity() * size_of::<Child>()
-            + size_of::<Seps>()
-            + self.seps.heads.capacity() * size_of::<Head>()
-            + self.seps.bytes.capacity()
-            + self.seps.items.capacity() * size_of::<(u32, Rev)>()
+            + size_of_val(&*self.seps.bytes)
+            + size_of_val(&*self.seps.items)
     }
 
     pub(super) fn summary(&self) -> Summary {
@@ -327,9 +324,9 @@ mod tests {
                 let rev = revs[rng.below(4) as usize];
                 Sep { key, rev }
             };
-            let mut all = Vec::from_iter((0..12).map(|_| position()));
+            let mut all = Vec::from_iter((0..INNER_CHILDREN_MAX + 4).map(|_| position()));
             all.sort_by_key(|sep| (sep.key.clone(), Reverse(sep.rev)));
-            let seps = Seps::build(all[2..10].iter().map(Sep::as_ref));
+            let seps = Seps::build(all[2..][..INNER_CHILDREN_MAX].iter().map(Sep::as_ref));
             for Sep { key, rev } in all.iter().cloned().chain((0..12).map(|_| position())) {
                 let before = seps.iter().filter(|sep| sep.is_at_or_before(&key, rev));
                 assert_eq!(

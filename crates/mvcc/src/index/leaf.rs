@@ -8,12 +8,14 @@
 //! [`LEAF_ENTRIES_MAX`].
 
 use super::overwrites::{Overwrite, Overwrites};
-use super::prefetch::lines;
+use super::starts::Starts;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
+use tenet_base::cache_lines::lines;
+use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_store::Rev;
 
 /// How much a full vector grows. It is little, since leaves live long and unused capacity adds up.
@@ -51,6 +53,14 @@ impl Keys {
         &self.bytes[self.span(at)]
     }
 
+    /// The [`head`] of a key's rest, with one load unless it is near the end.
+    #[inline]
+    fn head(&self, at: usize) -> u64 {
+        let span = self.span(at);
+        let behind = u64::MAX.unbounded_shr(8 * span.len().min(HEAD_BYTES) as u32);
+        head(&self.bytes[span.start..]) & !behind
+    }
+
     pub(super) fn get(&self, at: usize) -> KeyRef<'_> {
         KeyRef {
             prefix: self.prefix(),
@@ -83,10 +93,12 @@ impl Keys {
             // Without the prefix it sorts before or after all keys.
             return Err(if key < prefix { 0 } else { self.len() });
         };
+        let wanted = head(rest);
         let (mut low, mut high) = (0, self.len());
         while low < high {
             let middle = usize::midpoint(low, high);
-            match self.rest(middle).cmp(rest) {
+            let by_head = self.head(middle).cmp(&wanted);
+            match by_head.then_with(|| self.rest(middle).cmp(rest)) {
                 Ordering::Less => low = middle + 1,
                 Ordering::Equal => return Ok(middle),
                 Ordering::Greater => high = middle,
@@ -190,6 +202,7 @@ impl Keys {
 pub(super) struct Leaf {
     pub(super) keys: Arc<Keys>,
     pub(super) entries: Vec<Entry>,
+    pub(super) starts: Starts,
     /// Whether the previous leaf ends with newer entries of the first key, so that its head is not
     /// here.
     pub(super) continues: bool,
@@ -208,6 +221,7 @@ impl Leaf {
         Leaf {
             keys: Arc::new(Keys::default()),
             entries: Vec::new(),
+            starts: Starts::default(),
             continues: false,
             overwrites: Overwrites::default(),
         }
@@ -240,6 +254,7 @@ impl Leaf {
     ) -> Self {
         Leaf {
             keys: Arc::new(Keys::build(keys)),
+            starts: Starts::of(&entries),
             entries,
             continues,
             overwrites: Overwrites::default(),
@@ -285,6 +300,7 @@ impl Leaf {
         entries.extend_from_slice(&self.entries[copied..]);
         Leaf {
             keys: Arc::clone(&self.keys),
+            starts: Starts::of(&entries),
             entries,
             continues: self.continues,
             overwrites: Overwrites::default(),
@@ -335,19 +351,11 @@ impl Leaf {
 
     /// The position of the first entry of key number `key`, or where it would be.
     pub(super) fn start_of(&self, key: usize) -> usize {
-        key + self
-            .around(key)
-            .partition_point(|entry| (entry.key as usize) < key)
-    }
-
-    /// The entries among which the first of key number `key` is. Every key has one, so it is behind its
-    /// number by at most the number of the others.
-    pub(super) fn around(&self, key: usize) -> &[Entry] {
-        let others = match key {
+        match key {
             0 => 0,
-            _ => self.entries.len() - self.keys.len(),
-        };
-        &self.entries[key..self.entries.len().min(key + others + 1)]
+            _ if key == self.keys.len() => self.entries.len(),
+            _ => self.starts.of_key(key),
+        }
     }
 
     /// The position of the first entry at or after (`key`, `rev`).
@@ -379,6 +387,7 @@ impl Leaf {
         }
         let key = number as u16;
         self.entries.insert(start, Entry { key, ..entry });
+        self.starts.insert(start, found.is_err());
     }
 
     pub(super) fn is_too_large(&self) -> bool {

@@ -28,6 +28,7 @@ mod leaf;
 mod overwrites;
 mod prefetch;
 mod prune;
+mod starts;
 mod stats;
 #[cfg(test)]
 mod tests;
@@ -240,6 +241,8 @@ impl Tree {
                 }
             }
         };
+        // The misses of the search overlap this way.
+        std::hint::black_box(leaf.keys.load());
         let visible = wanted.min(self.newest);
         let end = match leaf.keys.find(key) {
             Ok(number) => match leaf.find(number, wanted, visible) {

@@ -9,8 +9,8 @@
 //! its own newest revision. These were written before it was shared, so no ordering of memory is needed;
 //! later ones are ignored, whether they are visible yet or not.
 
-use super::prefetch::lines;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tenet_base::cache_lines::lines;
 use tenet_store::Rev;
 
 /// The words of a leaf. Unit tests use few, as they use small leaves.

@@ -5,14 +5,13 @@
 //! other. So they are walked together, one load of each at a time, and the processor overlaps the
 //! misses. Nothing is changed, and nothing depends on what is read here.
 
-use super::{Child, Entry, Node, Tree};
+use super::{Child, Node, Tree};
 use std::hint::black_box;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
 /// With fewer entries the index stays in the cache anyway.
 const ENTRIES_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
-const CACHE_LINE_BYTES: usize = 64;
 
 impl Tree {
     /// Prefetches the paths to the heads of keys, the first [`PREFETCH_KEYS_MAX`] of them. Takes none
@@ -30,59 +29,49 @@ impl Tree {
     }
 
     fn load_paths(&self, keys: &[&[u8]]) {
-        let nodes = &mut [&*self.root.node; PREFETCH_KEYS_MAX][..keys.len()];
+        let path = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
         // All leaves have the same depth.
-        while let Node::Inner(_) = nodes[0] {
-            // The upper levels are cached, and their paths are mostly the same.
-            if !std::ptr::eq(nodes[0], nodes[nodes.len() - 1]) {
-                load(nodes);
-            }
-            for (node, key) in nodes.iter_mut().zip(keys) {
-                if let Node::Inner(inner) = node {
-                    *node = &inner.children[inner.child_of_head(key)].node;
+        while let Node::Inner(_) = &*path[0].node {
+            for (child, key) in path.iter_mut().zip(keys) {
+                if let Node::Inner(inner) = &*child.node {
+                    *child = &inner.children[inner.child_of_head(key)];
                 }
             }
+            load_nodes(path);
         }
-        load(nodes);
-        load_heads(nodes, keys);
+        load_heads(path, keys);
     }
 }
 
-/// Loads the entries of leaves among which the heads of the keys are.
-fn load_heads(leaves: &[&Node], keys: &[&[u8]]) {
-    let mut around: [&[Entry]; PREFETCH_KEYS_MAX] = Default::default();
-    for ((around, node), key) in around.iter_mut().zip(leaves).zip(keys) {
-        if let Node::Leaf(leaf) = node {
-            *around = leaf.around(leaf.keys.find(key).unwrap_or_else(|above| above));
+/// Loads what a search of each child reads, one pointer further with each pass.
+fn load_nodes(children: &[&Child]) {
+    load(children, |child| {
+        child.sum.entries as usize ^ std::ptr::from_ref(&*child.node).addr()
+    });
+    load(children, |child| match &*child.node {
+        Node::Inner(inner) => inner.children.len() ^ inner.seps.load_heads(),
+        Node::Leaf(leaf) => leaf.keys.len() ^ leaf.entries.len() ^ leaf.overwrites.load(),
+    });
+    load(children, |child| match &*child.node {
+        Node::Inner(inner) => inner.seps.load_prefix(),
+        Node::Leaf(leaf) => leaf.keys.load(),
+    });
+}
+
+/// Loads the entries that are the heads of the keys, or are where these will be.
+fn load_heads(leaves: &[&Child], keys: &[&[u8]]) {
+    let mut heads = [None; PREFETCH_KEYS_MAX];
+    for ((head, child), key) in heads.iter_mut().zip(leaves).zip(keys) {
+        if let Node::Leaf(leaf) = &*child.node {
+            let number = leaf.keys.find(key).unwrap_or_else(|above| above);
+            *head = leaf.entries.get(leaf.start_of(number));
         }
     }
-    let entries = around.into_iter().flat_map(lines);
-    black_box(entries.fold(0, |sum, entry| sum ^ entry.key));
+    load(&heads, |head| head.map_or(0, |entry| entry.key.into()));
 }
 
-/// Loads nodes: first what each points to, then what that points to.
-fn load(nodes: &[&Node]) {
-    let mut sum = 0;
-    for node in nodes {
-        sum += match node {
-            Node::Inner(inner) => {
-                let children = lines::<Child>(&inner.children);
-                inner.seps.len() + children.fold(0, |sum, child| sum ^ child.sum.entries as usize)
-            }
-            Node::Leaf(leaf) => leaf.keys.len() + leaf.overwrites.load(),
-        };
-    }
-    for node in nodes {
-        sum ^= match node {
-            Node::Inner(inner) => inner.seps.load(),
-            Node::Leaf(leaf) => leaf.keys.load(),
-        };
-    }
-    black_box(sum);
-}
-
-/// One element of each cache line.
+/// Reads from all places in a loop that is so short that the processor has many reads under way.
 #[inline]
-pub(super) fn lines<T>(elements: &[T]) -> impl Iterator<Item = &T> {
-    elements.iter().step_by(CACHE_LINE_BYTES / size_of::<T>())
+fn load<T: Copy>(places: &[T], read: impl Fn(T) -> usize) {
+    black_box(places.iter().fold(0, |sum, place| sum ^ read(*place)));
 }

@@ -45,7 +45,7 @@ fn add(child: &Child, stats: &mut IndexStats, depth: u64) {
         }
         Node::Inner(inner) => {
             stats.inner_nodes += 1;
-            bytes += inner.heap_bytes() + ARC_BYTES;
+            bytes += inner.heap_bytes() + 2 * ARC_BYTES;
             for child in &inner.children {
                 add(child, stats, depth + 1);
             }

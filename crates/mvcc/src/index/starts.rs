@@ -1,0 +1,77 @@
+//! The positions in a leaf at which the entries of its keys start.
+//!
+//! With them a search reads the one entry that it wants, instead of a cache line for each step of a
+//! binary search.
+
+use super::{Entry, LEAF_ENTRIES_MAX};
+
+const _: () = assert!(LEAF_ENTRIES_MAX <= u64::BITS as usize);
+
+/// A bit for each entry, set if it is the first of its key. A leaf that is about to be split may lack
+/// the last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Starts(u64);
+
+impl Starts {
+    pub(super) fn of(entries: &[Entry]) -> Starts {
+        let pairs = entries.windows(2).rev();
+        let later = pairs.fold(0, |bits, pair| {
+            bits << 1 | u64::from(pair[0].key != pair[1].key)
+        });
+        Starts(later << 1 | u64::from(!entries.is_empty()))
+    }
+
+    /// Notes a new first entry of a key at position `at`.
+    pub(super) fn insert(&mut self, at: usize, is_new_key: bool) {
+        let bit = 1u64.unbounded_shl(at as u32);
+        let before = self.0 & bit.wrapping_sub(1);
+        let moved = (self.0 ^ before) & !if is_new_key { 0 } else { bit };
+        self.0 = before | bit | moved << 1;
+    }
+
+    /// The position of the first entry of key number `key`, which the leaf must have.
+    #[inline]
+    pub(super) fn of_key(self, key: usize) -> usize {
+        let (mut at, mut left) = (0, key as u32);
+        for width in [32, 16, 8, 4, 2, 1] {
+            let keys = (self.0 >> at & ((1 << width) - 1)).count_ones();
+            let is_behind = u32::from(keys <= left);
+            (at, left) = (at + is_behind * width, left - is_behind * keys);
+        }
+        at as usize
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_base::Rng as _;
+    use tenet_base::world::SplitMix64;
+    use tenet_store::Rev;
+
+    /// With leaves of the real size, which the other unit tests do not have.
+    #[test]
+    fn the_starts_are_those_that_a_search_of_the_entries_finds() {
+        let mut rng = SplitMix64::new(1);
+        for new_of_8 in (0..=8).cycle().take(200) {
+            let (mut entries, mut starts, mut keys) = (Vec::<Entry>::new(), Starts::default(), 0);
+            while entries.len() < u64::BITS as usize {
+                let is_new_key = keys == 0 || rng.below(8) < new_of_8;
+                keys += u16::from(is_new_key);
+                let key = rng.below(keys.into()) as u16;
+                let at = entries.partition_point(|entry| entry.key < key);
+                for later in &mut entries[at..] {
+                    later.key += u16::from(is_new_key);
+                }
+                let entry = Entry::new(Rev::MIN, 0, 0, false);
+                entries.insert(at, Entry { key, ..entry });
+                starts.insert(at, is_new_key);
+                assert_eq!(starts, Starts::of(&entries));
+                for key in 0..keys {
+                    let first = entries.partition_point(|entry| entry.key < key);
+                    assert_eq!(starts.of_key(key.into()), first);
+                }
+            }
+        }
+    }
+}
