@@ -30,7 +30,10 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use system::{create_dir, fill, ignore_missing, list, lock, read_past_cache, reserve};
+use system::{
+    create_dir, fill, ignore_missing, list, lock, open_without_access_times, read_past_cache,
+    reserve,
+};
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Scratch, Token,
 };
@@ -287,7 +290,7 @@ impl DiskView for RealDisk {
     }
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
-        let file = File::open(self.roots.locate(path));
+        let file = open_without_access_times(&self.roots.locate(path));
         let file = file.map_err(|error| disk_error("open", path.clone(), &error))?;
         Ok(Arc::new(OpenFile {
             path: path.clone(),

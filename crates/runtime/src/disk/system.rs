@@ -91,6 +91,17 @@ pub(super) fn lock(file: &File) -> io::Result<()> {
     }
 }
 
+/// Opens a file for many small reads, which then need not check its time of access. Only its owner may
+/// ask for that.
+pub(super) fn open_without_access_times(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    let opened = options
+        .read(true)
+        .custom_flags(nix::libc::O_NOATIME)
+        .open(path);
+    opened.or_else(|_| File::open(path))
+}
+
 /// Alignment of offsets, lengths and buffers of direct reads and writes.
 pub(super) const DIRECT_BYTES: usize = 4096;
 
