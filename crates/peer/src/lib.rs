@@ -20,6 +20,7 @@ mod body;
 mod call;
 mod client;
 mod connect;
+mod eager;
 mod handler;
 mod headers;
 mod link;

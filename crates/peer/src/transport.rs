@@ -80,6 +80,12 @@ impl Transport {
         }
     }
 
+    /// Like [`Transport::send`], but the caller writes to the streams that are idle, which saves the
+    /// wake-up of a worker. It does not block either.
+    pub fn send_eagerly(&self, messages: impl IntoIterator<Item = Message>) {
+        crate::eager::on_this_thread(|| self.send(messages));
+    }
+
     /// The preferred form of snapshots for a peer.
     #[must_use]
     pub fn snapshot_form(&self, id: MemberId) -> Form {

@@ -51,6 +51,10 @@ pub enum ForwardError {
 pub trait PeerTransport: Send + Sync {
     /// Sends messages, each to the member in its `to`.
     fn send(&self, messages: Vec<Message>);
+    /// The same for a caller that has time to write them itself.
+    fn send_eagerly(&self, messages: Vec<Message>) {
+        self.send(messages);
+    }
     /// Sends a snapshot of the state that is applied when sending starts. The result is reported to
     /// [`Node::snapshot_sent`].
     fn send_snapshot(&self, message: Message);

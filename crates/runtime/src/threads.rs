@@ -156,6 +156,10 @@ pub(crate) fn unpack<T>(mail: &mut Vec<Mail<T>>, into: &mut Vec<T>) -> bool {
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Entries that a light batch of the consensus thread commits and sends, and the bytes of its messages.
+const LIGHT_ENTRIES_MAX: usize = 8;
+const LIGHT_BYTES_MAX: usize = 32 * 1024;
+
 /// Advances the time of the lessor.
 pub(crate) struct LeaseTime {
     pub(crate) lessor: Arc<Lessor<TaskWaiter>>,
@@ -260,6 +264,7 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             why,
         );
     }
+    let is_light = is_light(&out);
     let applies = out.take_applies();
     if !out.appends.is_empty() {
         mailboxes.syncing.store(true, Ordering::SeqCst);
@@ -276,7 +281,10 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
     }
     // The applier has to know the waiters first: a forwarded proposal could be committed before.
     if !out.messages.is_empty() {
-        mailboxes.outlet(|outlet| outlet.send(out.messages));
+        mailboxes.outlet(|outlet| match is_light {
+            true => outlet.send_eagerly(out.messages),
+            false => outlet.send(out.messages),
+        });
     }
     for message in out.snapshots {
         let to = MemberId(message.to);
@@ -301,6 +309,15 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
         }
         log_notice(&notice);
     }
+}
+
+/// Whether the consensus thread has so little to do that it writes its messages itself. Under load the
+/// workers do, of which there are more.
+fn is_light(out: &Outputs<TaskWaiter>) -> bool {
+    let committed: usize = out.committed.iter().map(|some| some.entries.len()).sum();
+    let sent = out.messages.iter().map(|message| message.entries.len());
+    committed + sent.sum::<usize>() <= LIGHT_ENTRIES_MAX
+        && out.messages.iter().map(peers::weight).sum::<usize>() <= LIGHT_BYTES_MAX
 }
 
 fn log_notice(notice: &Notice) {

@@ -7,6 +7,7 @@ mod calls;
 mod raft;
 mod response;
 
+use crate::eager;
 use crate::transport::Transport;
 use crate::write_timeout::WriteTimeout;
 use http::Request;
@@ -61,8 +62,10 @@ impl PeerServer {
             return;
         };
         let mut stopping = self.0.transport.stopping();
+        let (server, remote) = (self.clone(), remote.to_owned());
+        let connection = async move { server.secured(socket, &remote, address).await };
         tokio::select! {
-            () = self.secured(socket, remote, address) => {}
+            () = eager::run(connection) => {}
             // The channel never has a value; it only closes.
             _ = stopping.changed() => {}
         }
