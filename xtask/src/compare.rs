@@ -160,6 +160,9 @@ fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value,
     contenders.extend(others::contenders(repo));
     contenders.retain(|contender| group.kinds.contains(&contender.kind));
     let kept = kept_before(repo, options, group)?;
+    if let Some(kept) = &kept {
+        check_same_options(kept, earlier, options.keys)?;
+    }
     let mut runs = kept
         .as_ref()
         .and_then(|kept| kept["runs"].as_array().cloned());
@@ -204,6 +207,21 @@ fn kept_before(repo: &Repo, options: &Options, group: &Group) -> Result<Option<V
         .map_err(|error| Failure::Text(format!("{}: {error}", group.file())))
 }
 
+/// Rounds with another earlier commit or number of keys do not belong into one median.
+fn check_same_options(
+    kept: &Value,
+    earlier: Option<&str>,
+    keys: Option<u64>,
+) -> Result<(), Failure> {
+    if kept["earlier"].as_str() == earlier && kept["keys"].as_u64() == keys {
+        return Ok(());
+    }
+    Err(Failure::Text(format!(
+        "the kept rounds were measured with --earlier {} and --keys {}; give the same, or leave out --more",
+        kept["earlier"], kept["keys"]
+    )))
+}
+
 /// The contenders in the order of this round, which rotates.
 fn order_of(round: u32, contenders: &[Contender]) -> Vec<&Contender> {
     let mut order: Vec<_> = contenders.iter().collect();
@@ -218,6 +236,14 @@ mod tests {
     fn parse_line(line: &str) -> Result<Options, String> {
         let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         parse(&Repo::own(), &args).map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn rounds_are_added_only_to_those_with_the_same_options() {
+        let kept = json!({ "earlier": "c74b4c4", "keys": 9 });
+        assert!(check_same_options(&kept, Some("c74b4c4"), Some(9)).is_ok());
+        assert!(check_same_options(&kept, None, Some(9)).is_err());
+        assert!(check_same_options(&kept, Some("c74b4c4"), None).is_err());
     }
 
     #[test]

@@ -15,6 +15,7 @@ mod describe;
 mod flags;
 mod floor;
 mod gateway;
+mod gathered;
 mod hold;
 mod key;
 mod lease;

@@ -19,6 +19,8 @@ use tenet_tls::{ClientStream, ClientTls, TlsFiles};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use crate::gathered::Gathered;
+
 /// The flow control window of a stream; a page of large values fits.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 /// The flow control window of a connection.
@@ -80,7 +82,7 @@ where
         .initial_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .enable_push(false)
-        .handshake::<_, Bytes>(stream)
+        .handshake::<_, Bytes>(Gathered::new(stream))
         .await?;
     // An error of the connection reaches all its calls, which count it.
     tokio::spawn(async move {

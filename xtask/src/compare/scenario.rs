@@ -287,10 +287,6 @@ const WATCHES: &[(&str, &str)] = &[
         "watches of one key, 1,000 on 10 connections, as many puts as can be",
         "watch --watchers 1000 --conns 10 --clients 100 --key-space-size 1",
     ),
-    (
-        "watches of one key, 2,000 on 10 connections, as many puts as can be",
-        "watch --watchers 2000 --conns 10 --clients 100 --key-space-size 1",
-    ),
 ];
 
 /// Measures watches that receive few or all events, that are never read, and of the history.
@@ -405,14 +401,17 @@ fn lease(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measur
     Ok(measured)
 }
 
-/// Scenarios of [`cluster`], with clients on all members.
+const CLIENT_OF_LEADER: &str = "three members: put, 1 client of the leader";
+
+/// Scenarios of [`cluster`]. Several clients are spread over all members.
 const CLUSTER: &[(&str, &str)] = &[
     (
         "three members: put, 99 connections x 1,000 clients",
         "put --conns 99 --clients 1000 --val-size 256",
     ),
+    (CLIENT_OF_LEADER, "put --conns 1 --clients 1 --val-size 256"),
     (
-        "three members: put, 1 client",
+        "three members: put, 1 client of a follower",
         "put --conns 1 --clients 1 --val-size 256",
     ),
     (
@@ -439,10 +438,12 @@ const HELD_LEASES: &[(&str, usize)] = &[
 
 /// Measures three members, which share the server's core and whose CPU time is added up.
 fn cluster(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measured>, Failure> {
-    let members = contender.start_members(repo, 3)?;
+    let mut members = contender.start_members(repo, 3)?;
     let time = if bench.quick { "1s" } else { "5s" };
     let mut measured = Vec::new();
     for (scenario, words) in CLUSTER {
+        // A single client calls the first member.
+        members.sort_by_cached_key(|member| member.is_leader() != (*scenario == CLIENT_OF_LEADER));
         let words = format!("{words} --key-size 8 --duration {time} --warm-up 1s");
         measured.push(Measured {
             scenario,

@@ -338,13 +338,21 @@ impl Server {
 
     /// The syncs of its WAL so far; not a number if it does not say.
     pub(super) fn wal_syncs(&self) -> f64 {
-        let metrics = page(&self.endpoint, "/metrics").unwrap_or_default();
-        let count = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_count "));
-        count
-            .and_then(|count| count.parse().ok())
+        self.metric("etcd_disk_wal_fsync_duration_seconds_count")
             .unwrap_or(f64::NAN)
+    }
+
+    pub(super) fn is_leader(&self) -> bool {
+        self.metric("etcd_server_is_leader")
+            .is_some_and(|is| is > 0.0)
+    }
+
+    fn metric(&self, name: &str) -> Option<f64> {
+        let metrics = page(&self.endpoint, "/metrics").unwrap_or_default();
+        let mut values = metrics
+            .lines()
+            .filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        values.next()?.parse().ok()
     }
 
     /// The directory with the member's data.
