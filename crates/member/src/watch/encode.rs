@@ -269,7 +269,7 @@ mod tests {
 
     #[test]
     fn responses_equal_the_encoding_of_prost() {
-        for (count, left_out) in [(1, 0), (3, 1), (40, 0), (40, 7)] {
+        for (count, left_out) in [(1, 0), (2, 0), (3, 1), (40, 0), (40, 7)] {
             let (events, mut wanted) = events(count);
             wanted.drain(..left_out);
             let mut out = Vec::new();

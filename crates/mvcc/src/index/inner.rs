@@ -251,11 +251,11 @@ impl Inner {
         let at = if new == len - 1 { len - 1 } else { len / 2 };
         let right = self.children.split_off(at);
         self.children.shrink_to_fit();
-        let seps = self.seps.clone();
-        let sep = |at: usize| seps.get(at).expect("in range");
-        self.seps = Seps::build((0..at - 1).map(sep));
+        let sep = |at: usize| self.seps.get(at).expect("in range");
         let right = Inner::build((at..len - 1).map(sep), right);
-        (sep(at - 1).to_sep(), right)
+        let between = sep(at - 1).to_sep();
+        self.seps = Seps::build((0..at - 1).map(sep));
+        (between, right)
     }
 
     /// Joins this node with its right neighbour. `seam`, if given, replaces the last child of this
@@ -315,7 +315,7 @@ mod tests {
     #[test]
     fn a_search_ranks_a_position_as_whole_comparisons_do() {
         let mut rng = SplitMix64::new(1);
-        for _ in 0..5_000 {
+        for count in (0..=INNER_CHILDREN_MAX).cycle().take(30_000) {
             let prefix = vec![1; rng.below(12) as usize];
             let mut position = || {
                 let mut key = prefix.clone();
@@ -326,7 +326,7 @@ mod tests {
             };
             let mut all = Vec::from_iter((0..INNER_CHILDREN_MAX + 4).map(|_| position()));
             all.sort_by_key(|sep| (sep.key.clone(), Reverse(sep.rev)));
-            let seps = Seps::build(all[2..][..INNER_CHILDREN_MAX].iter().map(Sep::as_ref));
+            let seps = Seps::build(all[2..][..count].iter().map(Sep::as_ref));
             for Sep { key, rev } in all.iter().cloned().chain((0..12).map(|_| position())) {
                 let before = seps.iter().filter(|sep| sep.is_at_or_before(&key, rev));
                 assert_eq!(
