@@ -94,8 +94,7 @@ impl State {
         }
         let tables = chunks(&self.tables);
         self.tables.applied = applied;
-        self.tables_bytes = tables.iter().map(|chunk| chunk.len() as u64).sum();
-        self.mvcc.flush(Box::new(tables.into_iter()), with_index)
+        self.mvcc.flush(Box::new(tables), with_index)
     }
 
     /// Lets the first flush of this state, which came as a snapshot, replace the files of `other`,
@@ -148,7 +147,7 @@ impl State {
     /// Bytes of the small tables when they were last written.
     #[must_use]
     pub fn tables_bytes(&self) -> u64 {
-        self.tables_bytes
+        self.store().tables_bytes()
     }
 
     /// Recovers the state at the cut of a store.
@@ -213,26 +212,31 @@ impl State {
     }
 }
 
-fn chunks(tables: &Tables) -> Vec<Bytes> {
+/// The file of the tables as they are now. It is encoded while its chunks are taken.
+fn chunks(tables: &Tables) -> impl Iterator<Item = Bytes> + use<> {
     let all = Bucket::BEFORE_KEYS
         .into_iter()
         .chain(Bucket::AFTER_KEYS)
         .chain([Bucket::LeasedKeys]);
-    let mut chunks = Vec::new();
-    let mut chunk = BytesMut::from(&MAGIC[..]);
+    let buckets = Vec::from_iter(all.map(|bucket| (bucket, tables.later_entries(bucket))));
+    let mut entries = buckets
+        .into_iter()
+        .flat_map(|(bucket, entries)| entries.map(move |entry| (bucket, entry)));
+    let mut next = Some(BytesMut::from(&MAGIC[..]));
     let mut frames: u64 = 0;
-    for bucket in all {
-        for (key, value) in tables.entries(bucket) {
+    std::iter::from_fn(move || {
+        let mut chunk = next.take()?;
+        for (bucket, (key, value)) in &mut entries {
             put_frame(&mut chunk, bucket as u8, &key, &value);
             frames += 1;
             if chunk.len() >= CHUNK_BYTES {
-                chunks.push(chunk.split().freeze());
+                next = Some(BytesMut::with_capacity(2 * CHUNK_BYTES));
+                return Some(chunk.freeze());
             }
         }
-    }
-    put_frame(&mut chunk, END, &[], &frames.to_be_bytes());
-    chunks.push(chunk.freeze());
-    chunks
+        put_frame(&mut chunk, END, &[], &frames.to_be_bytes());
+        Some(chunk.freeze())
+    })
 }
 
 fn put_frame(out: &mut BytesMut, bucket: u8, key: &[u8], value: &[u8]) {

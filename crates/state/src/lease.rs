@@ -1,14 +1,17 @@
 //! Granted leases and the keys attached to them.
 //!
-//! Invariants: a key is attached to at most one lease; the two maps agree; the lease of a live key
+//! Invariants: a key is attached to at most one lease; the maps agree; the lease of a live key
 //! equals the lease in its newest record, as long as that lease exists. There is no clock here: the
 //! lessor decides when a lease expires and proposes its revocation.
 
+use crate::shared_map::SharedMap;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use tenet_base::{LeaseId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseCheckpointRequest, LeaseGrantRequest};
+use tenet_proto::leasepb;
+use tenet_proto::prost::Message as _;
 
 /// One lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +32,10 @@ const KEYS_PER_SEARCH: usize = 4;
 pub(crate) struct Leases {
     min_ttl_s: i64,
     by_id: BTreeMap<LeaseId, Lease>,
-    by_key: BTreeMap<Bytes, LeaseId>,
+    /// The granted and the remaining time of each lease again, by the bytes of its id. A flush takes
+    /// a copy of this map and the next, so that the applier need not encode them.
+    times_s: SharedMap<u64, (i64, i64)>,
+    by_key: SharedMap<Bytes, LeaseId>,
 }
 
 impl Leases {
@@ -37,7 +43,8 @@ impl Leases {
         Leases {
             min_ttl_s,
             by_id: BTreeMap::new(),
-            by_key: BTreeMap::new(),
+            times_s: SharedMap::new(),
+            by_key: SharedMap::new(),
         }
     }
 
@@ -65,6 +72,7 @@ impl Leases {
             keys: BTreeSet::new(),
         };
         self.by_id.insert(id, lease);
+        self.times_s.insert(id.get() as u64, (ttl_s, remaining_s));
         ttl_s
     }
 
@@ -73,6 +81,8 @@ impl Leases {
         for checkpoint in &request.checkpoints {
             if let Some(lease) = self.by_id.get_mut(&LeaseId(checkpoint.id)) {
                 lease.remaining_s = checkpoint.remaining_ttl;
+                let times_s = (lease.ttl_s, lease.remaining_s);
+                self.times_s.insert(checkpoint.id as u64, times_s);
             }
         }
     }
@@ -80,9 +90,10 @@ impl Leases {
     /// Removes a lease and returns its keys, ascending. All members must delete them in this order.
     pub(crate) fn revoke(&mut self, id: LeaseId) -> Result<BTreeSet<Bytes>, ApiError> {
         let lease = self.by_id.remove(&id).ok_or(ApiError::LeaseNotFound)?;
+        self.times_s.remove(&(id.get() as u64));
         // One pass over all keys is cheaper than many lookups.
-        if lease.keys.len() >= self.by_key.len() / KEYS_PER_SEARCH {
-            self.by_key.retain(|_, on| *on != id);
+        if lease.keys.len() > self.by_key.len() / KEYS_PER_SEARCH {
+            self.by_key.remove_all(id);
         } else {
             for key in &lease.keys {
                 self.by_key.remove(key);
@@ -103,7 +114,7 @@ impl Leases {
     }
 
     fn reattach_key(&mut self, key: &[u8], to: LeaseId) {
-        let from = self.by_key.get(key).copied().unwrap_or_default();
+        let from = self.by_key.get(key).unwrap_or_default();
         if from == to {
             return;
         }
@@ -135,6 +146,27 @@ impl Leases {
 
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
+    }
+
+    /// The entries of etcd's bucket of leases as they are now, in key order. Each is encoded when it
+    /// is taken.
+    pub(crate) fn lease_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
+        self.times_s
+            .clone()
+            .into_mapped(|id, (ttl, remaining_ttl)| {
+                let record = leasepb::Lease {
+                    id: *id as i64,
+                    ttl,
+                    remaining_ttl,
+                };
+                (id.to_be_bytes().to_vec(), record.encode_to_vec())
+            })
+    }
+
+    /// The same for the attached keys, each with the id of its lease.
+    pub(crate) fn key_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
+        let keys = self.by_key.clone();
+        keys.into_mapped(|key, id| (key.to_vec(), id.get().to_be_bytes().to_vec()))
     }
 }
 

@@ -26,6 +26,7 @@ mod lease;
 mod members;
 mod quota;
 mod read;
+mod shared_map;
 mod state;
 mod tables;
 #[cfg(test)]

@@ -39,8 +39,6 @@ pub struct State {
     pub(crate) tables: Tables,
     /// Whether `tables` may have changed since the last publication in a way that readers see.
     pub(crate) cluster_changed: bool,
-    /// Bytes of the small tables when they were last written.
-    pub(crate) tables_bytes: u64,
     pub(crate) counts: Counts,
     views: StateViews,
 }
@@ -72,7 +70,6 @@ impl State {
             mvcc,
             tables,
             cluster_changed: false,
-            tables_bytes: 0,
             counts: Counts::default(),
             views: StateViews(Arc::new(ArcSwap::from_pointee(view))),
         }

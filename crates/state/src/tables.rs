@@ -111,6 +111,8 @@ const REMOVED: &[u8] = b"removed";
 
 /// The entries of one bucket, in key order.
 pub(crate) type Entries = Vec<(Vec<u8>, Vec<u8>)>;
+/// The same, made one by one.
+pub(crate) type LaterEntries = Box<dyn Iterator<Item = (Vec<u8>, Vec<u8>)> + Send>;
 
 /// The entries of etcd's bucket `meta` about a finished compaction.
 pub(crate) fn compaction_entries(compacted: Option<Revision>) -> Entries {
@@ -141,9 +143,19 @@ impl Tables {
     /// The entries of one bucket.
     pub(crate) fn entries(&self, bucket: Bucket) -> Entries {
         let mut entries = self.unordered_entries(bucket);
-        // Member ids are text and lease ids are signed, so their bytes sort differently.
+        // Member ids are text, so their bytes sort differently.
         entries.sort_unstable();
         entries
+    }
+
+    /// The entries of one bucket as they are now, for another thread. That encodes the leases and
+    /// their keys, of which there may be millions.
+    pub(crate) fn later_entries(&self, bucket: Bucket) -> LaterEntries {
+        match bucket {
+            Bucket::Lease => Box::new(self.leases.lease_entries()),
+            Bucket::LeasedKeys => Box::new(self.leases.key_entries()),
+            _ => Box::new(self.entries(bucket).into_iter()),
+        }
     }
 
     fn unordered_entries(&self, bucket: Bucket) -> Entries {
@@ -164,7 +176,7 @@ impl Tables {
             Bucket::AuthRoles => messages(self.auth.roles()),
             Bucket::AuthUsers => messages(self.auth.users()),
             Bucket::Cluster => self.cluster_entries(),
-            Bucket::Lease => self.lease_entries(),
+            Bucket::Lease => self.leases.lease_entries().collect(),
             Bucket::Members => {
                 let entry = |member: &Member| (member.id.to_string().into(), member.to_json());
                 self.members.iter().map(entry).collect()
@@ -181,7 +193,7 @@ impl Tables {
                     json(&ConfStateJson::from(&self.conf_state)),
                 ),
             ],
-            Bucket::LeasedKeys => self.leased_keys(),
+            Bucket::LeasedKeys => self.leases.key_entries().collect(),
         }
     }
 
@@ -194,26 +206,6 @@ impl Tables {
             entries.push((DOWNGRADE.to_vec(), json(&DowngradeJson::from(info))));
         }
         entries
-    }
-
-    fn lease_entries(&self) -> Entries {
-        let entry = |(id, lease): (LeaseId, &crate::Lease)| {
-            let record = leasepb::Lease {
-                id: id.get(),
-                ttl: lease.ttl_s,
-                remaining_ttl: lease.remaining_s,
-            };
-            (id.get().to_be_bytes().to_vec(), record.encode_to_vec())
-        };
-        self.leases.iter().map(entry).collect()
-    }
-
-    fn leased_keys(&self) -> Entries {
-        let entry = |id: LeaseId, key: &Bytes| (key.to_vec(), id.get().to_be_bytes().to_vec());
-        let leases = self.leases.iter();
-        leases
-            .flat_map(|(id, lease)| lease.keys.iter().map(move |key| entry(id, key)))
-            .collect()
     }
 
     /// Restores one entry. Leases come before the keys attached to them.

@@ -300,6 +300,12 @@ impl Store {
         }
     }
 
+    /// Bytes of the small tables at the durable cut.
+    #[must_use]
+    pub fn tables_bytes(&self) -> u64 {
+        self.manifest.tables.bytes
+    }
+
     /// Whether there is a durable cut.
     #[must_use]
     pub fn has_durable(&self) -> bool {

@@ -732,3 +732,32 @@ fn a_store_of_another_member_raises_short_leases_to_its_minimum() {
     let restored = State::recover(slower, &disk, opened(&disk)).unwrap();
     assert_eq!(restored.lease(LeaseId(1)).unwrap().ttl_s, 90);
 }
+
+#[test]
+fn a_flush_writes_the_leases_of_its_beginning() {
+    let mut m = Machine::new();
+    // Enough for several chunks.
+    for id in (-3_000..3_000).filter(|id| *id != 0) {
+        m.grant(id).unwrap();
+    }
+    m.put(put_leased("moved", 1)).unwrap();
+    m.put(put_leased("deleted", -2)).unwrap();
+    let before = Vec::from_iter(m.0.leases().map(|(id, lease)| (id, lease.clone())));
+    let mut job = m.0.flush(true);
+    m.grant(5_000).unwrap();
+    m.put(put_leased("moved", 5_000)).unwrap();
+    m.delete("deleted", "").unwrap();
+    let mut disk = tenet_base::memory_disk::MemoryDisk::default();
+    while let Some(ops) = job.step().unwrap() {
+        disk.run(ops).unwrap();
+    }
+    m.0.finished(job.finish(&disk).unwrap());
+    let restored = State::recover(config(), &disk, opened(&disk)).unwrap();
+    assert!(
+        restored
+            .leases()
+            .eq(before.iter().map(|(id, lease)| (*id, lease)))
+    );
+    assert!(m.0.tables_bytes() > 100_000);
+    assert_eq!(restored.tables_bytes(), m.0.tables_bytes());
+}
