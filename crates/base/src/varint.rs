@@ -21,6 +21,10 @@ pub fn take(data: &mut &[u8]) -> Option<u64> {
         *data = rest;
         return Some(u64::from(*byte));
     }
+    if let [low, high @ 1..0x80, rest @ ..] = *data {
+        *data = rest;
+        return Some(u64::from(low & 0x7f) | u64::from(*high) << 7);
+    }
     take_long(data)
 }
 

@@ -1,7 +1,7 @@
 //! The writer's side of the key-value store.
 
 use crate::hash::CompactionHashes;
-use crate::index::{IndexStats, Tree};
+use crate::index::{IndexStats, Paths, Tree};
 use crate::index_file::IndexWriter;
 use crate::maintain::Maintenance;
 use crate::txn::WriteTxn;
@@ -17,6 +17,8 @@ use tenet_store::{Chunks, Cut, Done, Job, ReadError, ScrubStep, Scrubbed, SideCo
 #[derive(Debug)]
 pub struct Mvcc {
     pub(crate) tree: Tree,
+    /// Where the keys that are written next probably are.
+    pub(crate) paths: Paths,
     pub(crate) store: Store,
     /// The first failed read that the writer depends on: it cannot continue.
     pub(crate) read_error: OnceCell<ReadError>,
@@ -66,6 +68,7 @@ impl Mvcc {
         };
         Mvcc {
             tree,
+            paths: Paths::default(),
             store,
             read_error: OnceCell::new(),
             response_error: OnceCell::new(),
@@ -100,9 +103,9 @@ impl Mvcc {
     }
 
     /// Loads the index for keys that are written next into the processor's cache, for the first
-    /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes nothing.
-    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        self.tree.prefetch(keys);
+    /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes no result.
+    pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
+        self.paths = self.tree.prefetch(keys);
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with

@@ -59,7 +59,7 @@ impl<'a> WriteTxn<'a> {
     /// Writes a key.
     pub fn put(&mut self, key: &Bytes, value: &Bytes, lease: LeaseId) {
         let rev = self.next_rev();
-        let entry = self.mvcc.tree.put(key, rev);
+        let entry = self.mvcc.tree.put(key, rev, self.mvcc.paths.take(key));
         let numbers = Numbers {
             create: entry.create,
             modified: rev.main,

@@ -76,7 +76,7 @@ impl State {
     }
 
     /// See [`Mvcc::prefetch`].
-    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+    pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
         self.mvcc.prefetch(keys);
     }
 

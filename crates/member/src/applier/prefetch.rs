@@ -13,7 +13,7 @@ const LINES_MAX: usize = 8;
 
 impl<W: Waiter> Applier<W> {
     /// Prefetches for the first [`PREFETCH_KEYS_MAX`] entries of the backlog.
-    pub(super) fn prefetch(&self) {
+    pub(super) fn prefetch(&mut self) {
         if self.backlog.len() < 2 {
             return;
         }

@@ -1,6 +1,7 @@
 //! Builds an index from entries in order, for recovery.
 
 use super::inner::Sep;
+use super::leaf::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
     Node, Tree,
@@ -51,8 +52,7 @@ impl Builder {
 
     fn end_leaf(&mut self) {
         self.key_starts.push(self.key_bytes.len());
-        let key = |ends: &[usize]| KeyRef::of(&self.key_bytes[ends[0]..ends[1]]);
-        let keys = self.key_starts.windows(2).map(key);
+        let keys = Keys::of_whole(&self.key_bytes, &self.key_starts);
         let leaf = Leaf::of(keys, self.entries.clone(), self.continues);
         self.leaves
             .push((self.sep.take(), Child::new(Node::Leaf(leaf))));

@@ -133,6 +133,24 @@ impl Keys {
         built
     }
 
+    /// The same for whole keys that follow each other in `bytes`, each between two `borders`.
+    pub(super) fn of_whole(bytes: &[u8], borders: &[usize]) -> Keys {
+        let count = borders.len() - 1;
+        let key = |at: usize| &bytes[borders[at]..borders[at + 1]];
+        let prefix = KeyRef::of(key(0)).common_with(key(count - 1));
+        let mut built = Keys {
+            bytes: Vec::with_capacity(bytes.len() - (count - 1) * prefix),
+            ends: Vec::with_capacity(count),
+            prefix: prefix as u32,
+        };
+        built.bytes.extend_from_slice(&key(0)[..prefix]);
+        for at in 0..count {
+            built.bytes.extend_from_slice(&key(at)[prefix..]);
+            built.push_end();
+        }
+        built
+    }
+
     fn push_end(&mut self) {
         let end = u32::try_from(self.bytes.len()).expect("a leaf's keys fit in 4 GB");
         self.ends.push(end);
@@ -243,17 +261,13 @@ impl Leaf {
                 ..*entry
             });
         }
-        Leaf::of(used.into_iter(), packed, continues)
+        Leaf::of(Keys::build(used.into_iter()), packed, continues)
     }
 
     /// Builds a leaf of `entries`, whose key numbers refer to `keys`. Each key must have an entry.
-    pub(super) fn of<'a>(
-        keys: impl Iterator<Item = KeyRef<'a>> + Clone,
-        entries: Vec<Entry>,
-        continues: bool,
-    ) -> Self {
+    pub(super) fn of(keys: Keys, entries: Vec<Entry>, continues: bool) -> Self {
         Leaf {
-            keys: Arc::new(Keys::build(keys)),
+            keys: Arc::new(keys),
             starts: Starts::of(&entries),
             entries,
             continues,
@@ -322,10 +336,18 @@ impl Leaf {
         Some(last.map_or(*head, |(one, nth)| head.overwritten(one.rev, nth)))
     }
 
-    /// Writes `key` in place, and returns the new entry. `None` if the key is not alive, or there is no
-    /// space. The leaf must be the one for the head of the key.
-    pub(super) fn overwrite(&self, key: &[u8], rev: Rev) -> Option<Entry> {
-        let head = &self.entries[self.start_of(self.keys.find(key).ok()?)];
+    /// Whether key number `number` is `key`, and its head is here.
+    #[inline]
+    pub(super) fn has_head(&self, number: usize, key: &[u8]) -> bool {
+        number < self.keys.len()
+            && (number > 0 || !self.continues)
+            && key.strip_prefix(self.keys.prefix()) == Some(self.keys.rest(number))
+    }
+
+    /// Writes key number `key` in place, and returns the new entry. `None` if the key is not alive, or
+    /// there is no space. The leaf must have the head of the key.
+    pub(super) fn overwrite(&self, key: usize, rev: Rev) -> Option<Entry> {
+        let head = &self.entries[self.start_of(key)];
         let (mut all, mut own) = (0, 0);
         for one in self.overwrites.up_to(Rev::MAX) {
             all += 1;

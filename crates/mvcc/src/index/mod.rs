@@ -39,6 +39,7 @@ use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
 pub use prefetch::PREFETCH_KEYS_MAX;
+pub(crate) use prefetch::{Path, Paths};
 pub(crate) use prune::PruneAt;
 pub use stats::IndexStats;
 use std::ops::Deref;
@@ -107,6 +108,11 @@ struct Summary {
 }
 
 impl Summary {
+    /// Whether it has an entry that is not the head of a live key.
+    fn has_superseded(&self) -> bool {
+        self.entries != self.live
+    }
+
     fn add_entry(&mut self, entry: &Entry, head: bool) {
         self.entries += 1;
         self.live += u64::from(head && !entry.tombstone);
@@ -265,8 +271,11 @@ impl Tree {
     }
 
     /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
-    pub(crate) fn put(&mut self, key: &[u8], rev: Rev) -> Entry {
-        if let Some(entry) = self.overwrite(key, rev) {
+    /// `guess` saves a search if it is right.
+    pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Entry {
+        let place = self.place_for_overwrite(key, guess);
+        if let Some(entry) = place.and_then(|(leaf, number)| leaf.overwrite(number, rev)) {
+            (self.newest, self.entries) = (rev, self.entries + 1);
             return entry;
         }
         self.write(key, rev, |head| match head {
@@ -275,18 +284,26 @@ impl Tree {
         })
     }
 
-    /// Writes a live key in place, if its leaf allows that.
-    fn overwrite(&mut self, key: &[u8], rev: Rev) -> Option<Entry> {
+    /// The leaf with the head of `key` and its number there, if the leaf may be written in place.
+    /// `None` is always safe: the leaf is copied then.
+    fn place_for_overwrite(&self, key: &[u8], guess: Option<Path>) -> Option<(&Leaf, usize)> {
+        if let Some(path) = guess {
+            let number = path.key?.into();
+            if let Some(child) = path.follow(&self.root)
+                && let Node::Leaf(leaf) = &*child.node
+                && leaf.has_head(number, key)
+            {
+                return child.sum.has_superseded().then_some((leaf, number));
+            }
+        }
         let mut child = &self.root;
-        let entry = loop {
+        while child.sum.has_superseded() {
             match &*child.node {
-                _ if child.sum.entries == child.sum.live => return None,
-                Node::Leaf(leaf) => break leaf.overwrite(key, rev)?,
+                Node::Leaf(leaf) => return Some((leaf, leaf.keys.find(key).ok()?)),
                 Node::Inner(inner) => child = &inner.children[inner.child_of_head(key)],
             }
-        };
-        (self.newest, self.entries) = (rev, self.entries + 1);
-        Some(entry)
+        }
+        None
     }
 
     /// Writes a tombstone for `key`, which must be alive.

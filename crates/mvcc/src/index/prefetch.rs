@@ -3,43 +3,105 @@
 //! A write in a large index misses the cache several times on each level, one miss after the other,
 //! since each load gives the address of the next. The paths of different keys do not depend on each
 //! other. So they are walked together, one load of each at a time, and the processor overlaps the
-//! misses. Nothing is changed, and nothing depends on what is read here.
+//! misses. The writes then follow these paths instead of searching again.
+//!
+//! A path is only a guess, since the index may have changed: a write checks that it leads to its key.
 
-use super::{Child, Node, Tree};
+use super::{Child, INNER_CHILDREN_MAX, Node, Tree};
 use std::hint::black_box;
+use std::ops::Range;
+use tenet_base::key_head::{HEAD_BYTES, head};
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
 /// With fewer entries the index stays in the cache anyway.
 const ENTRIES_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
 
+/// Bits of a path for each inner node.
+const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
+
+/// Where the head of a key was.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Path {
+    /// The child that is taken on each level, that of the root in the lowest bits.
+    turns: u64,
+    /// The number of the key in its leaf; `None` if the key was not there.
+    pub(super) key: Option<u16>,
+}
+
+impl Path {
+    /// The node at its end, if the tree has it.
+    pub(super) fn follow(mut self, root: &Child) -> Option<&Child> {
+        let mut child = root;
+        while let Node::Inner(inner) = &*child.node {
+            child = inner.children.get(self.turns as usize % (1 << TURN_BITS))?;
+            self.turns >>= TURN_BITS;
+        }
+        Some(child)
+    }
+}
+
+/// The paths of the keys that were prefetched last.
+#[derive(Debug, Default)]
+pub(crate) struct Paths {
+    paths: [Path; PREFETCH_KEYS_MAX],
+    /// The [`mark`] of each key.
+    marks: [u64; PREFETCH_KEYS_MAX],
+    /// Those that were neither taken nor passed over.
+    left: Range<usize>,
+}
+
+impl Paths {
+    /// The path that was probably found for this key. Keys are asked for in their order, but not all.
+    #[inline]
+    pub(crate) fn take(&mut self, key: &[u8]) -> Option<Path> {
+        let at = self.left.clone().find(|at| self.marks[*at] == mark(key))?;
+        self.left.start = at + 1;
+        Some(self.paths[at])
+    }
+}
+
+/// A number that differs for most keys.
+#[inline]
+fn mark(key: &[u8]) -> u64 {
+    let end = key.len().saturating_sub(HEAD_BYTES);
+    head(&key[end..]) ^ head(&key[end / 2..]).rotate_left(29) ^ key.len() as u64
+}
+
 impl Tree {
     /// Prefetches the paths to the heads of keys, the first [`PREFETCH_KEYS_MAX`] of them. Takes none
     /// from the iterator if the index is small.
-    pub(crate) fn prefetch<'a>(&self, next: impl Iterator<Item = &'a [u8]>) {
+    pub(crate) fn prefetch<'a>(&self, next: impl Iterator<Item = &'a [u8]>) -> Paths {
+        let mut found = Paths::default();
         if self.entries() < ENTRIES_MIN {
-            return;
+            return found;
         }
         let mut keys = [&[][..]; PREFETCH_KEYS_MAX];
         let places = keys.iter_mut().zip(next);
         let count = places.map(|(place, key)| *place = key).count();
         if count > 1 {
-            self.load_paths(&keys[..count]);
+            self.load_paths(&keys[..count], &mut found.paths);
+            (found.marks, found.left) = (keys.map(mark), 0..count);
         }
+        found
     }
 
-    fn load_paths(&self, keys: &[&[u8]]) {
-        let path = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
+    fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {
+        let children = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
+        let mut shift = 0;
         // All leaves have the same depth.
-        while let Node::Inner(_) = &*path[0].node {
-            for (child, key) in path.iter_mut().zip(keys) {
+        while let Node::Inner(_) = &*children[0].node {
+            for ((child, key), path) in children.iter_mut().zip(keys).zip(&mut *paths) {
                 if let Node::Inner(inner) = &*child.node {
-                    *child = &inner.children[inner.child_of_head(key)];
+                    let turn = inner.child_of_head(key);
+                    path.turns |= (turn as u64).unbounded_shl(shift);
+                    *child = &inner.children[turn];
                 }
             }
-            load_nodes(path);
+            shift += TURN_BITS;
+            load_nodes(children);
         }
-        load_heads(path, keys);
+        load_heads(children, keys, paths);
     }
 }
 
@@ -59,12 +121,14 @@ fn load_nodes(children: &[&Child]) {
 }
 
 /// Loads the entries that are the heads of the keys, or are where these will be.
-fn load_heads(leaves: &[&Child], keys: &[&[u8]]) {
+fn load_heads(leaves: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
     let mut heads = [None; PREFETCH_KEYS_MAX];
-    for ((head, child), key) in heads.iter_mut().zip(leaves).zip(keys) {
+    for (at, (child, key)) in leaves.iter().zip(keys).enumerate() {
         if let Node::Leaf(leaf) = &*child.node {
-            let number = leaf.keys.find(key).unwrap_or_else(|above| above);
-            *head = leaf.entries.get(leaf.start_of(number));
+            let found = leaf.keys.find(key);
+            paths[at].key = found.ok().map(|number| number as u16);
+            let number = found.unwrap_or_else(|above| above);
+            heads[at] = leaf.entries.get(leaf.start_of(number));
         }
     }
     load(&heads, |head| head.map_or(0, |entry| entry.key.into()));

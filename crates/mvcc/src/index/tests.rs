@@ -2,7 +2,7 @@
 
 use super::check::{Shape, check, totals};
 use super::{
-    Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Position,
+    Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path, Position,
     PruneAt, Tree,
 };
 use std::cmp::Reverse;
@@ -21,6 +21,7 @@ type Model = BTreeMap<(Vec<u8>, Reverse<Rev>), Entry>;
 struct Twin {
     tree: Tree,
     model: Model,
+    paths: BTreeMap<Vec<u8>, Option<Path>>,
     main: i64,
     compacted: i64,
 }
@@ -38,6 +39,7 @@ impl Twin {
         Twin {
             tree: self.tree.share().0,
             model: self.model.clone(),
+            paths: BTreeMap::new(),
             ..*self
         }
     }
@@ -49,7 +51,11 @@ impl Twin {
     }
 
     fn write(&mut self, key: &[u8], rev: Rev, delete: bool) {
-        self.tree.prefetch([b"", key, b"\xff"].into_iter());
+        let mut paths = self.tree.prefetch([b"", key, b"\xff"].into_iter());
+        let fresh = paths.take(key);
+        // The path of this moment, one from an earlier write of the key, that of another key, or none.
+        let old = self.paths.insert(key.to_vec(), fresh).flatten();
+        let guess = [fresh, old, paths.take(b"\xff"), None][self.model.len() % 4];
         let head = self
             .find(key, i64::MAX)
             .copied()
@@ -64,7 +70,7 @@ impl Twin {
                 let create = head.map_or(rev.main, |head| head.create);
                 let version = head.map_or(1, |head| head.version + 1);
                 let entry = Entry::new(rev, create, version, false);
-                assert_eq!(plain(&self.tree.put(key, rev)), entry);
+                assert_eq!(plain(&self.tree.put(key, rev, guess)), entry);
                 entry
             }
         };
@@ -280,10 +286,10 @@ fn long_histories_and_many_deletes_agree_with_the_map() {
 #[test]
 fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
     let mut tree = Tree::default();
-    tree.put(b"key", Rev::new(2, 0));
-    tree.put(b"key", Rev::new(3, 0));
+    tree.put(b"key", Rev::new(2, 0), None);
+    tree.put(b"key", Rev::new(3, 0), None);
     let earlier = tree.share();
-    tree.put(b"key", Rev::new(4, 0));
+    tree.put(b"key", Rev::new(4, 0), None);
     assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
     assert_eq!(
         (check(&tree).overwrites, check(&earlier).overwrites),
@@ -298,7 +304,11 @@ fn keys_in_order_fill_leaves() {
     let mut tree = Tree::default();
     let count = 1_000;
     for main in 0..count {
-        tree.put(format!("key/{main:08}").as_bytes(), Rev::new(main + 2, 0));
+        tree.put(
+            format!("key/{main:08}").as_bytes(),
+            Rev::new(main + 2, 0),
+            None,
+        );
     }
     let shape = check(&tree);
     let full = count as usize / LEAF_ENTRIES_MAX;
@@ -312,10 +322,10 @@ fn keys_in_order_fill_leaves() {
 #[test]
 fn a_hot_key_fills_leaves() {
     let mut tree = Tree::default();
-    tree.put(b"a", Rev::new(2, 0));
-    tree.put(b"z", Rev::new(3, 0));
+    tree.put(b"a", Rev::new(2, 0), None);
+    tree.put(b"z", Rev::new(3, 0), None);
     for main in 4..1_000 {
-        tree.put(b"hot", Rev::new(main, 0));
+        tree.put(b"hot", Rev::new(main, 0), None);
     }
     let shape = check(&tree);
     assert!(shape.leaves <= 1_000 / LEAF_ENTRIES_MAX + 4, "{shape:?}");
@@ -331,7 +341,7 @@ fn pruning_nearly_everything_shrinks_the_tree() {
         .collect();
     for key in &keys {
         main += 1;
-        tree.put(key, Rev::new(main, 0));
+        tree.put(key, Rev::new(main, 0), None);
     }
     let mut left = 0;
     for key in &keys {

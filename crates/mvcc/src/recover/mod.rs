@@ -10,7 +10,7 @@ mod named;
 
 use crate::Mvcc;
 use crate::import::is_mark;
-use crate::index::{Builder, Entry, PREFETCH_KEYS_MAX, Tree};
+use crate::index::{Builder, Entry, PREFETCH_KEYS_MAX, Paths, Tree};
 use crate::index_file::{KIND_END, KIND_ENTRIES, KIND_HEAD, MAGIC};
 use crate::record;
 use named::Named;
@@ -71,9 +71,10 @@ impl Mvcc {
             let group = records.by_ref().take(PREFETCH_KEYS_MAX);
             let group = group.collect::<Result<Vec<_>, _>>()?;
             let parsed = group.iter().filter_map(|found| record::parse(&found.data));
-            tree.prefetch(parsed.map(|parts| parts.key));
+            let mut paths = tree.prefetch(parsed.map(|parts| parts.key));
             for found in &group {
-                follow(&mut tree, found, &cut).map_err(|reason| damaged(&path, 0, reason))?;
+                let followed = follow(&mut tree, &mut paths, found, &cut);
+                followed.map_err(|reason| damaged(&path, 0, reason))?;
                 live.insert(found.place);
                 behind_index += 1;
                 if !found.tombstone {
@@ -96,7 +97,7 @@ impl Mvcc {
 }
 
 /// Adds a record that is newer than the index.
-fn follow(tree: &mut Tree, found: &Record, cut: &Cut) -> Result<(), String> {
+fn follow(tree: &mut Tree, paths: &mut Paths, found: &Record, cut: &Cut) -> Result<(), String> {
     let rev = found.rev;
     let Some(parts) = record::parse(&found.data) else {
         return Err(format!("record {rev} is not a key-value"));
@@ -118,7 +119,7 @@ fn follow(tree: &mut Tree, found: &Record, cut: &Cut) -> Result<(), String> {
         tree.set(parts.key, rev, Entry::new(rev, 0, 0, false));
         return Ok(());
     }
-    let entry = tree.put(parts.key, rev);
+    let entry = tree.put(parts.key, rev, paths.take(parts.key));
     let numbers = parts.numbers;
     if (numbers.create, numbers.modified, numbers.version)
         != (entry.create, rev.main, entry.version)
