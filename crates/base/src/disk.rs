@@ -297,6 +297,15 @@ pub trait FileReader: Send + Sync + fmt::Debug {
     /// # Errors
     /// As [`FileReader::read`].
     fn read_cached(&self, offset: u64, len: usize) -> Result<Option<Bytes>, DiskError>;
+
+    /// Like [`FileReader::read`], for bytes that need not stay in the system's memory if they were not
+    /// there before.
+    ///
+    /// # Errors
+    /// As [`FileReader::read`].
+    fn read_once(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.read(offset, len)
+    }
 }
 
 /// Temporary space on a disk, for data that is too large for memory and need not outlive the
@@ -307,6 +316,28 @@ pub trait Scratch: Send + fmt::Debug {
     /// # Errors
     /// If there is no space, or the disk fails.
     fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError>;
+
+    /// Its way to write drafts instead, if it has one.
+    fn drafts(&mut self) -> Option<&mut dyn Drafts> {
+        None
+    }
+}
+
+/// How the name of a draft ends.
+pub const DRAFT_ENDING: &str = ".draft";
+
+/// Writes temporary files that [`DiskOp::Link`] can give a lasting name.
+pub trait Drafts {
+    /// Writes `pieces` as a new file in `dir`, not necessarily durably. Returns its path, which ends
+    /// with [`DRAFT_ENDING`], and a reader. The path is removed some time after the reader is gone.
+    ///
+    /// # Errors
+    /// If there is no space, the disk fails, or it has no links.
+    fn write(
+        &mut self,
+        dir: &FilePath,
+        pieces: &[Bytes],
+    ) -> Result<(FilePath, Arc<dyn FileReader>), DiskError>;
 }
 
 /// A disk for writing and reading.

@@ -17,6 +17,7 @@ pub mod incidents;
 pub mod key_head;
 pub mod limits;
 pub mod memory_disk;
+pub mod memory_drafts;
 pub mod varint;
 pub mod world;
 

@@ -20,7 +20,7 @@ pub struct MemoryDisk {
 
 /// A file as it was when it was opened.
 #[derive(Debug)]
-struct MemoryFile {
+pub(crate) struct MemoryFile {
     path: FilePath,
     bytes: Arc<Vec<u8>>,
     cold: Arc<AtomicBool>,
@@ -175,24 +175,30 @@ pub struct MemoryScratch {
 impl Scratch for MemoryScratch {
     fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
         let path = FilePath::new("scratch");
-        let Some(left) = self.room_bytes.checked_sub(bytes.len()) else {
-            return Err(DiskError {
-                operation: "write",
-                path,
-                reason: "there is no space left".to_owned(),
-                no_space: true,
-            });
-        };
-        self.room_bytes = left;
+        let left = self.room_bytes.checked_sub(bytes.len());
+        self.room_bytes = left.ok_or_else(|| no_space(&path))?;
         // Not at offset 0, as in a file with other data.
-        let offset = 7;
-        let bytes = [&[0; 7], bytes].concat();
-        let kept = MemoryFile {
+        Ok((MemoryFile::of(path, [&[0; 7], bytes].concat()), 7))
+    }
+}
+
+pub(crate) fn no_space(path: &FilePath) -> DiskError {
+    DiskError {
+        operation: "write",
+        path: path.clone(),
+        reason: "there is no space left".to_owned(),
+        no_space: true,
+    }
+}
+
+impl MemoryFile {
+    /// A file that is on no disk.
+    pub(crate) fn of(path: FilePath, bytes: Vec<u8>) -> Arc<Self> {
+        Arc::new(MemoryFile {
             path,
             bytes: Arc::new(bytes),
             cold: Arc::default(),
-        };
-        Ok((Arc::new(kept), offset))
+        })
     }
 }
 

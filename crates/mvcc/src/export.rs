@@ -9,7 +9,8 @@ use crate::View;
 use crate::hash::{Visibility, VisibleRecords};
 use crate::record::bucket_key;
 use std::ops::ControlFlow;
-use tenet_store::{Place, ReadError, RecordInfo, Rev};
+use std::sync::{Mutex, PoisonError};
+use tenet_store::{Place, ReadAhead, ReadError, RecordInfo, Rev};
 
 /// The entries of one view.
 #[derive(Debug)]
@@ -17,6 +18,8 @@ pub struct Export {
     store: tenet_store::View,
     compacted: i64,
     kept: VisibleRecords,
+    /// What the last call of [`Export::entries`] has read ahead.
+    ahead: Mutex<ReadAhead>,
 }
 
 /// Where to continue an [`Export`].
@@ -42,6 +45,7 @@ impl View {
             store: self.store.clone(),
             compacted: self.compacted,
             kept,
+            ahead: Mutex::default(),
         }
     }
 }
@@ -82,7 +86,9 @@ impl Export {
         from: ExportPosition,
         mut see: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<Option<ExportPosition>, ReadError> {
-        for record in self.store.scan(from.0) {
+        let ahead = || self.ahead.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut scan = self.store.scan_once(from.0, std::mem::take(&mut *ahead()));
+        while let Some(record) = scan.next() {
             let record = record?;
             if !self.shows(record.rev.main, record.place) {
                 continue;
@@ -90,6 +96,7 @@ impl Export {
             record.verify();
             let (key, len) = bucket_key(record.rev, record.tombstone);
             if see(&key[..len], &record.data).is_break() {
+                *ahead() = scan.pause();
                 let Rev { main, sub } = record.rev;
                 return Ok(Some(ExportPosition(Rev::new(main, sub + 1))));
             }

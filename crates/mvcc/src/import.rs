@@ -126,7 +126,11 @@ impl Import {
     /// Completes the import as of log entry (`applied`, `term`). The snapshot's compaction at
     /// `compacted` may have been done only in part.
     #[must_use]
-    pub fn finish(self, compacted: Option<Revision>, applied: Index, term: Term) -> Mvcc {
+    pub fn finish(mut self, compacted: Option<Revision>, applied: Index, term: Term) -> Mvcc {
+        if let Some(drafts) = self.scratch.as_mut().and_then(|scratch| scratch.drafts()) {
+            // After an error the flush writes the rest.
+            let _ = self.store.spill_rest(drafts);
+        }
         let at = compacted.map_or(-1, |at| at.0);
         let revision = self.last.main.max(at).max(1);
         let mut mvcc = Mvcc::from_parts(self.tree, self.store, revision, -1);

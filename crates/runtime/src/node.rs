@@ -67,6 +67,7 @@ struct Inner {
     sorts: Semaphore,
     quota_bytes_shown: i64,
     receiver: Receiver,
+    roots: Roots,
     strict_reconfiguration: bool,
     election_timeout: Duration,
     is_newcomer: bool,
@@ -198,6 +199,7 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
             given => given,
         },
         receiver,
+        roots,
         strict_reconfiguration: options.strict_reconfiguration,
         election_timeout: Duration::from_millis(options.election_ms),
         is_newcomer,
@@ -575,6 +577,10 @@ impl Node {
 
     pub(crate) fn receiver(&self) -> &Receiver {
         &self.0.receiver
+    }
+
+    pub(crate) fn roots(&self) -> &Roots {
+        &self.0.roots
     }
 
     pub(crate) fn frontend(&self) -> &Frontend {

@@ -164,10 +164,6 @@ fn send_all(
     }
 }
 
-fn scratch_beside(path: &Path) -> io::Result<Box<ScratchFile>> {
-    ScratchFile::create(&path.with_extension("scratch")).map(|file| Box::new(file.synced()))
-}
-
 impl Node {
     /// Sets the transport to other members.
     ///
@@ -207,8 +203,7 @@ impl Node {
         self.mailboxes().consensus.push(Input::TakePart);
     }
 
-    /// Installs a snapshot that was received as a file. Its values are kept in a scratch file
-    /// beside it until they are in the store.
+    /// Installs a snapshot that was received as a file.
     ///
     /// # Errors
     /// If the file is rejected; then the state is unchanged.
@@ -220,7 +215,7 @@ impl Node {
         let file = File::open(path)?;
         let len_bytes = file.metadata()?.len();
         let source = SnapshotOnDisk { file, len_bytes };
-        let scratch = scratch_beside(path)?;
+        let scratch = self.scratch_beside(path)?;
         let receiver = self.receiver().clone();
         self.install(message, move |snapshot| {
             receiver.state(source, snapshot, scratch)
@@ -228,8 +223,7 @@ impl Node {
         .await
     }
 
-    /// Installs a snapshot that arrives as a stream of entries. Its values are kept in a scratch
-    /// file beside `path` until they are in the store.
+    /// Installs a snapshot that arrives as a stream of entries. A scratch file is made beside `path`.
     ///
     /// # Errors
     /// If an entry is rejected or the stream ends too early; then the state is unchanged.
@@ -239,7 +233,7 @@ impl Node {
         path: &Path,
         mut pieces: mpsc::Receiver<Bytes>,
     ) -> Result<(), InstallSnapshotError> {
-        let mut import = self.receiver().incoming(scratch_beside(path)?);
+        let mut import = self.receiver().incoming(self.scratch_beside(path)?);
         self.install(message, move |snapshot| {
             while let Some(piece) = pieces.blocking_recv() {
                 import.push(&piece)?;
@@ -247,6 +241,12 @@ impl Node {
             import.finish(snapshot)
         })
         .await
+    }
+
+    /// Space for the values of a snapshot: drafts of the store, or else a file beside `path`.
+    fn scratch_beside(&self, path: &Path) -> io::Result<Box<ScratchFile>> {
+        let file = ScratchFile::create(&path.with_extension("scratch"))?;
+        Ok(Box::new(file.of_member(self.roots().clone())))
     }
 
     /// Builds the state on a blocking thread and hands it to the consensus actor.

@@ -4,6 +4,7 @@
 //! inbox, or one operation of the disk. So actors and disk interleave in every way that the threads
 //! of a server could. All results are kept for the checks.
 
+use crate::disk::SECTOR_BYTES;
 use crate::disk::SimDisk;
 use crate::sent_state::SentState;
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
 };
+use tenet_base::memory_drafts::MemoryDrafts;
 use tenet_base::{LeaseId, MemberId, Rng, Term};
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Change, Consensus, Frontend,
@@ -130,6 +132,7 @@ pub struct SimMember {
     outbox: Vec<Message>,
     exports: Exports,
     receiver: Receiver,
+    drafts: MemoryDrafts,
     /// Number of installed snapshots.
     installed: u64,
     /// Terms in which this member has become leader since the last call of [`SimMember::take_led`].
@@ -209,6 +212,7 @@ impl SimMember {
             maintenance_left: false,
             outbox: Vec::new(),
             exports: Exports::default(),
+            drafts: MemoryDrafts::default(),
             receiver,
             installed: 0,
             led: Vec::new(),
@@ -307,9 +311,17 @@ impl SimMember {
         &mut self,
         message: Message,
         sent: SentState,
+        disk: &mut SimDisk,
     ) -> Result<(), TakeInError> {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
-        let state = sent.take_in(&self.receiver, &snapshot)?;
+        // Some snapshots are copied, as on a file system without links.
+        let room_bytes = match snapshot.index() % 5 {
+            0 => 0,
+            _ => disk.free_bytes().saturating_sub(SECTOR_BYTES as u64) as usize / 2,
+        };
+        let scratch = self.drafts.scratch(room_bytes);
+        let state = sent.take_in(&self.receiver, &snapshot, scratch)?;
+        disk.run_now(&self.drafts.take_ops());
         let message = Box::new(message);
         self.to_consensus.push(Input::Snapshot { message, state });
         Ok(())

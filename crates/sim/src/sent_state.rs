@@ -1,7 +1,7 @@
 //! The content of a snapshot between simulated members, in either form.
 
 use bytes::{Bytes, BytesMut};
-use tenet_base::memory_disk::MemoryScratch;
+use tenet_base::disk::Scratch;
 use tenet_member::{EntryStream, Receiver, SnapshotError, SnapshotFile, TakeInError};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Snapshot;
@@ -44,10 +44,8 @@ impl SentState {
         self,
         receiver: &Receiver,
         snapshot: &Snapshot,
+        scratch: Box<dyn Scratch>,
     ) -> Result<Box<State>, TakeInError> {
-        let scratch = Box::new(MemoryScratch {
-            room_bytes: usize::MAX,
-        });
         if self.form == Form::File {
             return receiver.state(self.bytes, snapshot, scratch);
         }

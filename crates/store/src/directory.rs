@@ -182,6 +182,15 @@ impl DirectoryBuilder {
         }
     }
 
+    /// Adds all records of another directory, whose data follows the data so far.
+    pub(crate) fn extend(&mut self, from: &Directory) {
+        let start = self.end();
+        for at in 0..from.len() {
+            let end = start + from.span(at).end;
+            self.push(from.rev(at), from.is_tombstone(at), end, from.crc(at));
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }

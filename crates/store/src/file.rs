@@ -9,8 +9,8 @@
 //!            crc of the directory u32 | crc of the footer before it u32 | magic (8 bytes)
 //! ```
 //! Fixed numbers are little-endian, `v` is protobuf's varint, checksums are CRC-32C. Every byte is
-//! covered by a checksum, records by their own in the directory. A file is written once, from start
-//! to end, and never changed.
+//! covered by a checksum, records by their own in the directory. A file never changes once it is
+//! complete.
 
 use crate::directory::{DATA_BYTES_MAX, Directory, DirectoryBuilder};
 use crate::segment::Record;
@@ -131,16 +131,35 @@ impl FileWriter {
 
     pub(crate) fn push(&mut self, record: &Record) {
         self.piece.put_slice(&record.data);
-        let end = self.directory.end() + record.data.len();
-        self.directory
-            .push(record.rev, record.tombstone, end, record.crc);
-        let distance = (record.rev.main - self.before) as u64;
-        varint::put(&mut self.encoded, distance);
-        let sub = u64::from(record.rev.sub) << 1 | u64::from(record.tombstone);
+        self.list(record.rev, record.tombstone, record.data.len(), record.crc);
+    }
+
+    /// Adds a record to the directory.
+    fn list(&mut self, rev: Rev, tombstone: bool, len: usize, crc: u32) {
+        let end = self.directory.end() + len;
+        self.directory.push(rev, tombstone, end, crc);
+        varint::put(&mut self.encoded, (rev.main - self.before) as u64);
+        let sub = u64::from(rev.sub) << 1 | u64::from(tombstone);
         varint::put(&mut self.encoded, sub);
-        varint::put(&mut self.encoded, record.data.len() as u64);
-        self.encoded.put_u32_le(record.crc);
-        self.before = record.rev.main;
+        varint::put(&mut self.encoded, len as u64);
+        self.encoded.put_u32_le(crc);
+        self.before = rev.main;
+    }
+
+    /// The operations that begin the file with a draft that has all its records, instead of
+    /// [`FileWriter::create`]. The draft keeps its own name, so that an abandoned job can be repeated.
+    pub(crate) fn link(&mut self, draft: &FilePath, records: &Directory) -> Vec<DiskOp> {
+        let link = DiskOp::Link {
+            from: draft.clone(),
+            to: self.path.clone(),
+        };
+        let header = self.write();
+        self.offset += records.data_bytes() as u64;
+        for at in 0..records.len() {
+            let (rev, len) = (records.rev(at), records.span(at).len());
+            self.list(rev, records.is_tombstone(at), len, records.crc(at));
+        }
+        vec![link, header]
     }
 
     /// Whether enough is collected for a write.

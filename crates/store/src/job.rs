@@ -75,6 +75,8 @@ pub struct Job {
     stage: Stage,
     /// The files created so far.
     made: Vec<FilePath>,
+    /// The drafts that some of them are made of.
+    drafts: Vec<FilePath>,
     written_bytes: u64,
     /// The part of it written since the last sync.
     unsynced_bytes: u64,
@@ -107,7 +109,7 @@ pub struct Done {
     pub(crate) replaced: Range<usize>,
     pub(crate) segments: Vec<Segment>,
     pub(crate) manifest: Manifest,
-    /// Bytes that were written.
+    /// Bytes that were written, drafts included.
     pub written_bytes: u64,
     /// Whether the index was written.
     pub wrote_index: bool,
@@ -157,6 +159,7 @@ impl Job {
             cut,
             stage: Stage::Files,
             made: Vec::new(),
+            drafts: Vec::new(),
             written_bytes: 0,
             unsynced_bytes: 0,
             read_bytes: 0,
@@ -182,7 +185,9 @@ impl Job {
                     self.unsynced_bytes += data.len() as u64;
                 }
                 DiskOp::SyncData { .. } => self.unsynced_bytes = 0,
-                DiskOp::Create { path, .. } => self.made.push(path.clone()),
+                DiskOp::Create { path, .. } | DiskOp::Link { to: path, .. } => {
+                    self.made.push(path.clone());
+                }
                 _ => {}
             }
         }
@@ -220,15 +225,7 @@ impl Job {
             return self.copy(writing).map(Some);
         }
         if let Some(source) = self.sources.pop_front() {
-            let file = FileWriter::new(&self.dir, self.manifest.take_id());
-            let ops = vec![file.create()];
-            self.writing = Some(Writing {
-                source,
-                file,
-                segment: 0,
-                at: 0,
-            });
-            return Ok(Some(ops));
+            return Ok(Some(self.begin_file(source)));
         }
         if let Some((kind, id, mut side)) = self.sides.pop_front() {
             let ops = match side.next() {
@@ -253,6 +250,27 @@ impl Job {
         };
         self.stage = next;
         Ok(Some(ops))
+    }
+
+    /// Begins the file for a source. A draft keeps all its records, released ones too.
+    fn begin_file(&mut self, mut source: Source) -> Vec<DiskOp> {
+        let mut file = FileWriter::new(&self.dir, self.manifest.take_id());
+        let mut ops = vec![file.create()];
+        if let [segment] = &source.segments[..]
+            && let Some(draft) = segment.draft()
+        {
+            ops = file.link(draft, segment.directory());
+            self.written_bytes += segment.directory().data_bytes() as u64;
+            self.drafts.push(draft.clone());
+            source.segments.clear();
+        }
+        self.writing = Some(Writing {
+            source,
+            file,
+            segment: 0,
+            at: 0,
+        });
+        ops
     }
 
     /// Copies records until there is something to write.
@@ -336,9 +354,9 @@ impl Job {
         }];
         let after: Vec<_> = self.manifest.files().collect();
         let gone = self.before.iter().filter(|file| !after.contains(file));
-        ops.extend(gone.map(|(kind, id)| DiskOp::Remove {
-            path: file::path(&self.dir, *kind, *id),
-        }));
+        let gone = gone.map(|(kind, id)| file::path(&self.dir, *kind, *id));
+        let gone = gone.chain(self.drafts.iter().cloned());
+        ops.extend(gone.map(|path| DiskOp::Remove { path }));
         ops
     }
 

@@ -42,7 +42,7 @@ pub use scrub::{Damage, ScrubStep, Scrubbed};
 pub use segment::{Place, Record, RecordInfo};
 pub use segments::Store;
 pub use tenet_base::varint;
-pub use view::{CachedView, Scan, View};
+pub use view::{CachedView, ReadAhead, Scan, View};
 
 /// Reads single records.
 pub trait Records {

@@ -17,7 +17,7 @@
 use crate::file::{self, FileId, FileKind, SegmentMeta};
 use crate::{OpenError, ReadError};
 use bytes::{BufMut as _, Bytes, BytesMut};
-use tenet_base::disk::{DiskOp, DiskView, FilePath};
+use tenet_base::disk::{DRAFT_ENDING, DiskOp, DiskView, FilePath};
 use tenet_base::{ClusterId, Index, MemberId, Revision, Term, crc, limits};
 
 const MAGIC: [u8; 8] = *b"TENETMF\x02";
@@ -344,7 +344,7 @@ pub(crate) fn strays(
         |kind, id| manifest.is_some_and(|manifest| manifest.files().any(|file| file == (kind, id)));
     let stray = |name: &String| match file::parse_name(name) {
         Some((kind, id)) => !named(kind, id),
-        None => name == TEMPORARY,
+        None => name == TEMPORARY || name.ends_with(DRAFT_ENDING),
     };
     Ok(names
         .iter()

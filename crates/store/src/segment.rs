@@ -76,6 +76,7 @@ pub(crate) struct Stored {
     reader: Arc<dyn FileReader>,
     /// The offset of the records in the file.
     offset: u64,
+    is_draft: bool,
     damaged: DamagedRecords,
 }
 
@@ -147,9 +148,29 @@ impl Segment {
             path: FilePath::new("scratch"),
             reader,
             offset,
+            is_draft: false,
             damaged: DamagedRecords::default(),
         });
         Ok(true)
+    }
+
+    /// The path of its file, if that is a draft.
+    pub(crate) fn draft(&self) -> Option<&FilePath> {
+        match &self.data {
+            Data::File(stored) if stored.is_draft => Some(&stored.path),
+            _ => None,
+        }
+    }
+
+    /// The bytes of a segment in memory, after [`Record::verify`] of each record.
+    pub(crate) fn verified_bytes(&self) -> Bytes {
+        let block = self.block(0..self.directory.len(), ReadMode::Cached);
+        let block = block.expect("it is in memory");
+        for at in block.range.clone() {
+            let record = self.record_of(0, at, &block);
+            record.expect("it is in memory").verify();
+        }
+        block.bytes
     }
 
     /// Marks records as damaged and returns their revisions.
@@ -202,11 +223,27 @@ impl Segment {
 
     /// Reads the bytes of neighbouring records at once, to be split by [`Segment::record_of`].
     pub(crate) fn block(&self, range: Range<usize>, mode: ReadMode) -> Result<Block, ReadError> {
+        self.block_by(range, |stored, span| stored.read(span, mode))
+    }
+
+    /// Like [`Segment::block`], without filling the page cache.
+    pub(crate) fn block_once(&self, range: Range<usize>) -> Result<Block, ReadError> {
+        self.block_by(range, |stored, span| {
+            let offset = stored.offset_of(span.start);
+            Ok(stored.reader.read_once(offset, span.len())?)
+        })
+    }
+
+    fn block_by(
+        &self,
+        range: Range<usize>,
+        read: impl FnOnce(&Stored, &Range<usize>) -> Result<Bytes, ReadError>,
+    ) -> Result<Block, ReadError> {
         let start = self.directory.span(range.start).start;
         let span = start..self.directory.span(range.end - 1).end;
         let bytes = match &self.data {
             Data::Memory(bytes) => bytes.slice(span),
-            Data::File(stored) => stored.read(&span, mode)?,
+            Data::File(stored) => read(stored, &span)?,
         };
         Ok(Block {
             range,
@@ -308,7 +345,16 @@ impl Stored {
             path,
             reader,
             offset: file::HEADER_BYTES,
+            is_draft: false,
             damaged: DamagedRecords::default(),
+        }
+    }
+
+    /// A file that has only the records of a segment so far.
+    pub(crate) fn draft(path: FilePath, reader: Arc<dyn FileReader>) -> Self {
+        Stored {
+            is_draft: true,
+            ..Stored::new(path, reader)
         }
     }
 
@@ -390,15 +436,10 @@ impl SegmentBuilder {
     /// Copies all records of a segment in memory. They keep their checksums, which are verified
     /// before they are written to a file.
     pub(crate) fn extend(&mut self, segment: &Segment) {
-        let (from, start) = (&segment.directory, self.data.len());
-        let block = segment.block(0..from.len(), ReadMode::Cached);
+        let block = segment.block(0..segment.directory.len(), ReadMode::Cached);
         self.data
             .extend_from_slice(&block.expect("it is in memory").bytes);
-        for at in 0..from.len() {
-            let end = start + from.span(at).end;
-            self.directory
-                .push(from.rev(at), from.is_tombstone(at), end, from.crc(at));
-        }
+        self.directory.extend(&segment.directory);
     }
 
     /// The bytes of the record at `rev`.

@@ -13,6 +13,8 @@
 //!
 //! Only one job runs at a time.
 
+mod spill;
+
 use crate::directory::DATA_BYTES_MAX;
 use crate::file::{FileId, FileKind};
 use crate::job::{Done, Job, SideContents, Source, bit};
@@ -26,7 +28,7 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
-use tenet_base::disk::{DiskError, FilePath, Scratch};
+use tenet_base::disk::FilePath;
 use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::{ClusterId, MemberId};
 
@@ -105,6 +107,8 @@ pub struct Store {
     /// Total size of `list`.
     bytes: u64,
     released_bytes: u64,
+    /// What `bytes` was when the last draft was written.
+    drafted_bytes: u64,
     /// The size of the files alone, kept because every batch checks whether to rewrite some.
     files: StoreSize,
     /// Records released so far, and how many of them the durable index no longer names.
@@ -176,6 +180,7 @@ impl Store {
             last,
             bytes,
             released_bytes: 0,
+            drafted_bytes: 0,
             files: StoreSize {
                 total_bytes: bytes,
                 live_bytes: bytes,
@@ -211,21 +216,6 @@ impl Store {
         self.last = Some(rev);
         self.appended_since_index += 1;
         self.pending.push(rev, tombstone, encode);
-    }
-
-    /// Moves whole segments out of memory until the next flush writes them to their files. For a
-    /// store that is filled at once; no view of it may exist yet.
-    ///
-    /// # Errors
-    /// If a segment cannot be written; it stays in memory then.
-    pub fn spill(&mut self, scratch: &mut dyn Scratch) -> Result<(), DiskError> {
-        let sealed = Arc::make_mut(&mut self.list.sealed);
-        for placed in sealed[self.stored..].iter_mut().rev() {
-            if !placed.segment.spill(scratch)? {
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// Ends the current batch of appends and returns a view that includes it.
@@ -734,14 +724,16 @@ fn segments_of(group: &[Placed]) -> Vec<Arc<Segment>> {
 }
 
 /// Splits a list into runs that fit into one segment each. A run ends once it has [`FILE_BYTES`]: a
-/// file is rewritten whole, and flushes wait meanwhile.
+/// file is rewritten whole, and flushes wait meanwhile. A draft is a run by itself.
 fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
     std::iter::from_fn(move || {
         if rest.is_empty() {
             return None;
         }
         let (mut len, mut bytes) = (1, rest[0].segment.bytes());
-        while len < rest.len() && bytes < FILE_BYTES && joinable(&rest[..=len]) {
+        let is_draft = |at: usize| rest[at].segment.draft().is_some();
+        let fits = |at: usize| !is_draft(0) && !is_draft(at) && joinable(&rest[..=at]);
+        while len < rest.len() && bytes < FILE_BYTES && fits(len) {
             bytes += rest[len].segment.bytes();
             len += 1;
         }

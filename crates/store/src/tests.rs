@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
 use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_disk::{MemoryDisk, MemoryScratch};
+use tenet_base::memory_drafts::MemoryDrafts;
 use tenet_base::world::SplitMix64;
 use tenet_base::{ClusterId, Index, MemberId, Revision, Rng, Term};
 
@@ -348,6 +349,68 @@ fn what_was_moved_out_of_memory_is_read_and_flushed_like_the_rest() {
     assert_eq!(contents(&store.view()), model);
     let (mut reopened, _) = reopen(&disk).expect("a store");
     assert_eq!(contents(&reopened.view()), model);
+}
+
+/// A store of six whole segments and a rest, with so much space for drafts.
+fn drafted(room_bytes: usize) -> (Store, Model, MemoryDisk) {
+    let (mut store, mut model) = (new_store(), Model::new());
+    let (drafts, mut disk) = (MemoryDrafts::default(), MemoryDisk::default());
+    let mut scratch = drafts.scratch(room_bytes);
+    for main in 2..100 {
+        let rev = Rev::new(main, 0);
+        let data = vec![main as u8; STORE_SEGMENT_BYTES / 14];
+        store.append(rev, false, |out| out.extend_from_slice(&data));
+        model.insert(rev, data);
+        store.spill(scratch.as_mut()).expect("there is space");
+    }
+    if let Some(drafts) = scratch.drafts() {
+        store.spill_rest(drafts).expect("there is space");
+    }
+    disk.run(drafts.take_ops()).expect("possible");
+    (store, model, disk)
+}
+
+#[test]
+fn drafts_become_files_without_a_copy_and_the_rest_is_copied() {
+    for (room_segments, drafts, copied_segments) in [(100, 4, 0), (5, 2, 2), (1, 0, 6)] {
+        let (mut store, mut model, mut disk) = drafted(room_segments * STORE_SEGMENT_BYTES);
+        assert_eq!(contents(&store.view()), model);
+        assert_eq!(open(&disk, &dir()).expect("intact").strays.len(), drafts);
+        let before = disk.written_bytes();
+        store.release(Rev::new(5, 0));
+        model.remove(&Rev::new(5, 0));
+        run(store.flush(sides(&model, 99, true)), &mut store, &mut disk);
+        let copied = (disk.written_bytes() - before) as f64 / STORE_SEGMENT_BYTES as f64;
+        assert_eq!(copied.floor() as usize, copied_segments);
+        assert_eq!(open(&disk, &dir()).expect("intact").strays, []);
+        let (mut reopened, _) = reopen(&disk).expect("a store");
+        assert_eq!(reopened.size(), store.size());
+        let mut found = contents(&reopened.view());
+        assert_eq!(found.remove(&Rev::new(5, 0)).is_some(), drafts > 0);
+        assert_eq!(found, model);
+    }
+}
+
+#[test]
+fn a_flush_of_drafts_that_is_given_up_at_any_step_can_be_repeated() {
+    for steps in 1.. {
+        let (mut store, model, mut disk) = drafted(usize::MAX);
+        let before = Vec::from_iter(disk.paths().cloned());
+        let mut job = store.flush(sides(&model, 99, true));
+        for _ in 0..steps {
+            let ops = job.step().expect("readable").expect("not done");
+            disk.run(ops).expect("possible");
+        }
+        // From here on the manifest is in place.
+        if open(&disk, &dir()).expect("intact").store.is_some() {
+            return assert!(steps > 8);
+        }
+        disk.run(job.give_up().expect("in time")).expect("possible");
+        store.given_up();
+        assert!(disk.paths().eq(&before));
+        run(store.flush(sides(&model, 99, true)), &mut store, &mut disk);
+        assert_eq!(contents(&reopen(&disk).expect("a store").0.view()), model);
+    }
 }
 
 #[test]

@@ -139,7 +139,21 @@ impl View {
             at,
             block: None,
             read_bytes: READ_BYTES.0,
-            mode,
+            mode: Some(mode),
+        }
+    }
+
+    /// Like [`View::scan`], for a pass over much of the store, which must not push what is in use out
+    /// of the page cache. `ahead` is from the last part of that pass over this view.
+    #[must_use]
+    pub fn scan_once(&self, from: Rev, ahead: ReadAhead) -> Scan<'_> {
+        let scan = self.scan(from);
+        let ahead = ahead.0.filter(|(number, _)| *number == scan.number);
+        Scan {
+            block: ahead.map(|(_, block)| block),
+            read_bytes: READ_BYTES.1,
+            mode: None,
+            ..scan
         }
     }
 
@@ -188,7 +202,20 @@ pub struct Scan<'a> {
     /// The records read ahead from the segment.
     block: Option<Block>,
     read_bytes: usize,
-    mode: ReadMode,
+    /// `None` for [`View::scan_once`].
+    mode: Option<ReadMode>,
+}
+
+/// The records that a scan has read ahead, with the number of their segment.
+#[derive(Debug, Default)]
+pub struct ReadAhead(Option<(usize, Block)>);
+
+impl Scan<'_> {
+    /// Ends the scan, so that [`View::scan_once`] can continue it without reading anything again.
+    #[must_use]
+    pub fn pause(self) -> ReadAhead {
+        ReadAhead(self.block.map(|block| (self.number, block)))
+    }
 }
 
 impl Iterator for Scan<'_> {
@@ -211,7 +238,11 @@ impl Iterator for Scan<'_> {
                 _ => {
                     let run = segment.run_of(at, self.read_bytes);
                     self.read_bytes = (self.read_bytes * 4).min(READ_BYTES.1);
-                    match segment.block(run, self.mode) {
+                    let block = match self.mode {
+                        Some(mode) => segment.block(run, mode),
+                        None => segment.block_once(run),
+                    };
+                    match block {
                         Ok(block) => {
                             self.block = Some(block);
                             continue;
@@ -227,5 +258,62 @@ impl Iterator for Scan<'_> {
             }
             return Some(record);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::DirectoryBuilder;
+    use crate::segment::Stored;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use tenet_base::crc;
+    use tenet_base::disk::{DiskError, FilePath, FileReader};
+
+    /// A file of zeros that can only be read once, and counts the bytes.
+    #[derive(Debug, Default)]
+    struct Zeros(AtomicUsize);
+
+    impl FileReader for Zeros {
+        fn read(&self, _: u64, _: usize) -> Result<Bytes, DiskError> {
+            panic!("a read that fills the cache")
+        }
+
+        fn read_cached(&self, _: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
+            Ok(None)
+        }
+
+        fn read_once(&self, _: u64, len: usize) -> Result<Bytes, DiskError> {
+            self.0.fetch_add(len, Ordering::Relaxed);
+            Ok(vec![0; len].into())
+        }
+    }
+
+    #[test]
+    fn a_pass_in_parts_reads_each_byte_once() {
+        let file = Arc::new(Zeros::default());
+        let revs = Vec::from_iter((2..602).map(|main| Rev::new(main, 0)));
+        let segment = |revs: &[Rev]| {
+            let mut directory = DirectoryBuilder::default();
+            for rev in revs {
+                let end = directory.end() + 5_000;
+                directory.push(*rev, false, end, crc::crc32c(&[0; 5_000]));
+            }
+            let stored = Stored::new(FilePath::new("zeros"), Arc::clone(&file) as _);
+            Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
+        };
+        let view = View {
+            sealed: Arc::new(revs.chunks(140).map(segment).collect()),
+            tail: Arc::default(),
+        };
+        let mut ahead = ReadAhead::default();
+        for part in revs.chunks(21) {
+            let mut scan = view.scan_once(part[0], ahead);
+            for rev in part {
+                assert_eq!(scan.next().unwrap().unwrap().rev, *rev);
+            }
+            ahead = scan.pause();
+        }
+        assert_eq!(file.0.load(Ordering::Relaxed), revs.len() * 5_000);
     }
 }

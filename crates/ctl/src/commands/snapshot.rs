@@ -3,6 +3,7 @@
 //! The file gets its final name only when it is complete, durable, and matches the SHA-256 that the
 //! member sent after it. etcdctl only checks the length.
 
+use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -166,6 +167,8 @@ impl Fetched {
         self.file.write_all(blob)?;
         if self.bytes - self.synced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
             self.file.sync_data()?;
+            // A backup must not push the member's values out of the page cache. An error is harmless.
+            let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
             self.synced_bytes = self.bytes;
         }
         Ok(())

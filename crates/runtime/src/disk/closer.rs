@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io;
 use std::ops::Deref;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
@@ -17,11 +17,12 @@ use tenet_base::limits::FILES_CLOSING_MAX;
 /// Bytes of a file that are freed at once.
 const STEP_BYTES: u64 = 8 * 1024 * 1024;
 
-static CLOSER: LazyLock<SyncSender<File>> = LazyLock::new(|| {
+static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
     let (sender, files) = sync_channel(FILES_CLOSING_MAX);
     let closer = thread::Builder::new().name("closer".to_owned());
     // Without the thread, as with a full queue, a file is closed where it is dropped.
-    let _ = closer.spawn(move || files.into_iter().for_each(|file| drop(shrink(&file))));
+    let close = |closing: Closing| drop(shrink(&closing.file));
+    let _ = closer.spawn(move || files.into_iter().for_each(close));
     sender
 });
 
@@ -42,13 +43,37 @@ fn shrink(file: &File) -> io::Result<()> {
     Ok(())
 }
 
+/// A file, and a name of it that is removed when it is closed.
+#[derive(Debug)]
+struct Closing {
+    file: File,
+    name: Option<PathBuf>,
+}
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        if let Some(name) = &self.name {
+            // It may be gone, and otherwise the next start removes it.
+            let _ = fs::remove_file(name);
+        }
+    }
+}
+
 /// A file that is closed soon after it is dropped. It must hold no lock.
 #[derive(Debug)]
-pub(super) struct ClosedLater(Option<File>);
+pub(super) struct ClosedLater(Option<Closing>);
+
+impl ClosedLater {
+    /// A file whose name is removed then, too.
+    pub(super) fn with_name(file: File, name: PathBuf) -> Self {
+        let name = Some(name);
+        ClosedLater(Some(Closing { file, name }))
+    }
+}
 
 impl From<File> for ClosedLater {
     fn from(file: File) -> Self {
-        ClosedLater(Some(file))
+        ClosedLater(Some(Closing { file, name: None }))
     }
 }
 
@@ -56,7 +81,7 @@ impl Deref for ClosedLater {
     type Target = File;
 
     fn deref(&self) -> &File {
-        self.0.as_ref().expect("open until it is dropped")
+        &self.0.as_ref().expect("open until it is dropped").file
     }
 }
 

@@ -9,11 +9,13 @@
 
 mod closer;
 mod pressure;
+mod scratch;
 mod segment;
 mod system;
 
 pub use closer::remove_large_file;
 pub(crate) use pressure::LogPressure;
+pub(crate) use scratch::ScratchFile;
 pub(crate) use system::uninterrupted;
 
 use crate::metrics::DiskMetrics;
@@ -35,15 +37,16 @@ use system::{
     reserve,
 };
 use tenet_base::disk::{
-    Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Scratch, Token,
+    Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
 };
-use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
 
 /// The part of the data directory that `--wal-dir` moves elsewhere.
 const WAL_DIR: &str = "member/wal";
 const MEMBER_DIR: &str = "member";
 /// The extension of the store's index files.
 const INDEX_ENDING: &str = ".index";
+/// `RWF_DONTCACHE` of Linux 6.14.
+const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
 
 /// Where the files of a member are.
 #[derive(Clone, Debug)]
@@ -345,6 +348,16 @@ impl FileReader for OpenFile {
         Ok(buffer.freeze())
     }
 
+    fn read_once(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        let mut buffer = BytesMut::zeroed(len);
+        let slices = &mut [IoSliceMut::new(&mut buffer)];
+        match rustix::io::preadv2(&*self.file, slices, offset, DONT_CACHE) {
+            Ok(read) if read == len => Ok(buffer.freeze()),
+            // Older systems lack the flag. Any other error comes again.
+            _ => self.read(offset, len),
+        }
+    }
+
     fn read_cached(&self, offset: u64, len: usize) -> Result<Option<Bytes>, DiskError> {
         let mut buffer = BytesMut::zeroed(len);
         let slices = &mut [IoSliceMut::new(&mut buffer)];
@@ -356,59 +369,6 @@ impl FileReader for OpenFile {
             Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => self.read(offset, len).map(Some),
             Err(error) => Err(disk_error("read", self.path.clone(), &error.into())),
         }
-    }
-}
-
-/// An unlinked file, which disappears with its last reader or the process.
-#[derive(Debug)]
-pub(crate) struct ScratchFile {
-    file: Arc<OpenFile>,
-    len_bytes: u64,
-    is_synced: bool,
-}
-
-impl ScratchFile {
-    /// Creates a file at `path` and unlinks it.
-    ///
-    /// # Errors
-    /// If the file cannot be created or unlinked.
-    pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create_new(true).mode(0o600);
-        let file = file.open(path)?.into();
-        fs::remove_file(path)?;
-        let path = FilePath::new("scratch");
-        Ok(ScratchFile {
-            file: Arc::new(OpenFile { path, file }),
-            len_bytes: 0,
-            is_synced: false,
-        })
-    }
-
-    /// Makes it sync in small steps. Otherwise the system writes gigabytes of it at once, and a log on
-    /// the same disk waits for them.
-    pub(crate) fn synced(self) -> Self {
-        ScratchFile {
-            is_synced: true,
-            ..self
-        }
-    }
-}
-
-impl Scratch for ScratchFile {
-    fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
-        let offset = self.len_bytes;
-        let OpenFile { path, file } = &*self.file;
-        let written = file.write_all_at(bytes, offset);
-        written.map_err(|error| disk_error("write", path.clone(), &error))?;
-        self.len_bytes += bytes.len() as u64;
-        let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
-        if self.is_synced && step(self.len_bytes) > step(offset) {
-            let synced = file.sync_data();
-            synced.map_err(|error| disk_error("sync", path.clone(), &error))?;
-        }
-        let reader: Arc<dyn FileReader> = Arc::clone(&self.file) as _;
-        Ok((reader, offset))
     }
 }
 
@@ -590,6 +550,19 @@ mod tests {
             assert!(found == expected, "{len} bytes from {offset}");
         }
         assert!(disk.read_medium(&FilePath::new("none"), 0, 1).is_err());
+    }
+
+    /// On the file system of temporary files, and on one that lacks `DONT_CACHE`.
+    #[test]
+    fn every_way_of_reading_gives_the_same_bytes_and_none_reads_past_the_end() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("ostype"), "Linux\n").unwrap();
+        for dir in [dir.path(), Path::new("/proc/sys/kernel")] {
+            let file = disk(dir).open(&FilePath::new("ostype")).unwrap();
+            assert_eq!(file.read(1, 4).unwrap(), "inux");
+            assert_eq!(file.read_once(1, 4).unwrap(), "inux");
+            assert!(file.read(1, 6).is_err() && file.read_once(1, 6).is_err());
+        }
     }
 
     #[test]

@@ -434,8 +434,9 @@ impl Cluster {
             return;
         }
         if let Some(state) = state {
-            let taken = match &mut self.nodes[to].member {
-                Some(member) => member.deliver_snapshot(message, state),
+            let node = &mut self.nodes[to];
+            let taken = match &mut node.member {
+                Some(member) => member.deliver_snapshot(message, state, &mut node.disk),
                 None => return self.snapshot_sent(from, to_id, false),
             };
             if let Err(error) = taken {

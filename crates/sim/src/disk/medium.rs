@@ -139,7 +139,9 @@ impl Medium {
             Node::Dir(dir) => Some(dir),
             Node::File(_) => None,
         });
-        dirs.flat_map(|dir| dir.now.values())
+        // A file with two names counts once.
+        BTreeSet::from_iter(dirs.flat_map(|dir| dir.now.values()))
+            .into_iter()
             .map(|id| match &self.nodes[id] {
                 Node::File(file) => file.len.next_multiple_of(SECTOR),
                 Node::Dir(_) => 0,

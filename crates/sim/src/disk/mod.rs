@@ -189,6 +189,22 @@ impl SimDisk {
         self.medium.used_bytes()
     }
 
+    /// Bytes that are left for files.
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.medium.capacity().saturating_sub(self.used_bytes())
+    }
+
+    /// Runs operations beside the queue, as another thread would.
+    ///
+    /// # Panics
+    /// If one fails.
+    pub(crate) fn run_now(&mut self, ops: &[DiskOp]) {
+        for op in ops {
+            self.trace.operation(op, None);
+            assert_eq!(self.apply(op), Ok(()), "{:?}", describe(op));
+        }
+    }
+
     /// Stops completing operations until [`SimDisk::resume`].
     pub fn hang(&mut self) {
         self.trace.line(format_args!("hang"));
@@ -411,11 +427,9 @@ impl DiskView for SimDisk {
     }
 
     fn space(&self, _: &FilePath) -> Result<DiskSpace, DiskError> {
-        let used = self.medium.used_bytes();
-        let capacity_bytes = self.medium.capacity();
         Ok(DiskSpace {
-            free_bytes: capacity_bytes.saturating_sub(used),
-            capacity_bytes,
+            free_bytes: self.free_bytes(),
+            capacity_bytes: self.medium.capacity(),
             file_system: 0,
         })
     }

@@ -1,0 +1,170 @@
+//! Space on the disk for the values of a snapshot, until they are in the store.
+
+use super::closer::ClosedLater;
+use super::{OpenFile, Roots, disk_error};
+use bytes::Bytes;
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tenet_base::disk::{DRAFT_ENDING, DiskError, Drafts, FilePath, FileReader, Scratch};
+use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
+
+/// The number of the next draft. Those of an earlier process are removed at the start.
+static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);
+
+/// An unlinked file, which disappears with its last reader or the process.
+#[derive(Debug)]
+pub(crate) struct ScratchFile {
+    file: Arc<OpenFile>,
+    len_bytes: u64,
+    is_synced: bool,
+    /// Where drafts are written instead, until one fails.
+    drafts: Option<Roots>,
+}
+
+impl ScratchFile {
+    /// Creates a file at `path` and unlinks it.
+    ///
+    /// # Errors
+    /// If the file cannot be created or unlinked.
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
+        let file = create_new(path)?.into();
+        fs::remove_file(path)?;
+        let path = FilePath::new("scratch");
+        Ok(ScratchFile {
+            file: Arc::new(OpenFile { path, file }),
+            len_bytes: 0,
+            is_synced: false,
+            drafts: None,
+        })
+    }
+
+    /// For the running member with these files, whose store takes drafts. All is synced in small
+    /// steps: otherwise the system writes gigabytes at once, and the log waits for them.
+    pub(crate) fn of_member(self, roots: Roots) -> Self {
+        ScratchFile {
+            is_synced: true,
+            drafts: Some(roots),
+            ..self
+        }
+    }
+}
+
+impl Scratch for ScratchFile {
+    fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
+        let offset = self.len_bytes;
+        let OpenFile { path, file } = &*self.file;
+        let written = append(file, &mut self.len_bytes, bytes, self.is_synced);
+        written.map_err(|error| disk_error("write", path.clone(), &error))?;
+        Ok((Arc::clone(&self.file) as _, offset))
+    }
+
+    fn drafts(&mut self) -> Option<&mut dyn Drafts> {
+        self.drafts.is_some().then_some(self)
+    }
+}
+
+impl Drafts for ScratchFile {
+    fn write(
+        &mut self,
+        dir: &FilePath,
+        pieces: &[Bytes],
+    ) -> Result<(FilePath, Arc<dyn FileReader>), DiskError> {
+        let roots = self.drafts.take().expect("it has offered drafts");
+        let number = NEXT_DRAFT.fetch_add(1, Ordering::Relaxed);
+        let path = dir.join(&format!("{number}{DRAFT_ENDING}"));
+        let file = write_draft(&roots.locate(&path), pieces).map_err(|error| {
+            tracing::warn!(
+                %path,
+                %error,
+                "failed to write a received snapshot as files of the store; it will be copied, \
+                 which needs twice the space"
+            );
+            disk_error("write", path.clone(), &error)
+        })?;
+        self.drafts = Some(roots);
+        Ok((path.clone(), Arc::new(OpenFile { path, file })))
+    }
+}
+
+fn create_new(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    let options = options.read(true).write(true).create_new(true);
+    options.mode(0o600).open(path)
+}
+
+fn append(file: &File, len_bytes: &mut u64, bytes: &[u8], is_synced: bool) -> io::Result<()> {
+    let offset = *len_bytes;
+    file.write_all_at(bytes, offset)?;
+    *len_bytes += bytes.len() as u64;
+    let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
+    if is_synced && step(*len_bytes) > step(offset) {
+        file.sync_data()?;
+    }
+    Ok(())
+}
+
+/// Writes a draft and opens it for reading.
+fn write_draft(path: &Path, pieces: &[Bytes]) -> io::Result<ClosedLater> {
+    let writer = create_new(path)?;
+    // Only for reading, so that closing it cannot shrink what has become a file of the store.
+    let reader = ClosedLater::with_name(File::open(path)?, path.to_owned());
+    // The store takes it by a hard link, which not every file system has.
+    let link = path.with_extension(format!("link{DRAFT_ENDING}"));
+    fs::hard_link(path, &link)?;
+    fs::remove_file(link)?;
+    let mut len_bytes = 0;
+    for piece in pieces {
+        append(&writer, &mut len_bytes, piece, true)?;
+    }
+    // No other descriptor would be told of an error once this one is closed.
+    writer.sync_data()?;
+    Ok(reader)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::{Duration, Instant};
+
+    fn scratch(dir: &Path) -> ScratchFile {
+        let file = ScratchFile::create(&dir.join("scratch")).unwrap();
+        file.of_member(Roots {
+            data_dir: dir.to_owned(),
+            wal_dir: None,
+        })
+    }
+
+    #[test]
+    fn a_draft_goes_with_its_reader_and_a_link_to_it_stays() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut scratch = scratch(dir.path());
+        let drafts = scratch.drafts().unwrap();
+        let written = drafts.write(&FilePath::new(""), &["ab".into(), "cd".into()]);
+        let (path, reader) = written.unwrap();
+        assert_eq!(reader.read(1, 2).unwrap(), "bc");
+        let link = dir.path().join("segment");
+        fs::hard_link(dir.path().join(path.as_str()), &link).unwrap();
+        drop(reader);
+        let began = Instant::now();
+        while fs::read_dir(dir.path()).unwrap().count() > 1 {
+            assert!(began.elapsed() < Duration::from_secs(60), "it stays");
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        assert_eq!(fs::read(link).unwrap(), b"abcd");
+    }
+
+    #[test]
+    fn after_a_draft_has_failed_values_are_kept_in_the_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut scratch = scratch(dir.path());
+        let drafts = scratch.drafts().unwrap();
+        assert!(drafts.write(&FilePath::new("missing"), &[]).is_err());
+        assert!(scratch.drafts().is_none());
+        let (reader, offset) = scratch.keep(b"ab").unwrap();
+        assert_eq!(reader.read(offset, 2).unwrap(), "ab");
+    }
+}
