@@ -170,6 +170,12 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
 
 /// Writes the document.
 pub(super) fn write(repo: &Repo) -> Result<(), Failure> {
+    repo.write(DOCUMENT, &document(repo)?)?;
+    say(&format!("wrote {DOCUMENT}"));
+    Ok(())
+}
+
+fn document(repo: &Repo) -> Result<String, Failure> {
     let mut text = String::from(HEAD);
     for group in GROUPS {
         let Ok(raw) = repo.read(&group.file()) else {
@@ -180,9 +186,7 @@ pub(super) fn write(repo: &Repo) -> Result<(), Failure> {
             .map_err(|error| Failure::Text(format!("{}: {error}", group.file())))?;
         text += &section(&raw);
     }
-    repo.write(DOCUMENT, &text)?;
-    say(&format!("wrote {DOCUMENT}"));
-    Ok(())
+    Ok(text)
 }
 
 const HEAD: &str = "\
@@ -554,6 +558,15 @@ mod tests {
         assert!(
             text.contains("throughput over own peak | 0.90 | 0.50 | – |"),
             "{text}"
+        );
+    }
+
+    #[test]
+    fn the_document_is_made_of_the_present_results_and_texts() {
+        let repo = Repo::own();
+        assert!(
+            repo.read(DOCUMENT).unwrap() == document(&repo).unwrap(),
+            "{DOCUMENT} is outdated: run `cargo xtask compare --render`"
         );
     }
 
