@@ -9,11 +9,11 @@
 //! file is removed only after a manifest without it is durable. So until the new manifest is in
 //! place, a job can be abandoned with nothing changed.
 
+use crate::ReadError;
 use crate::directory::Directory;
 use crate::file::{self, FileId, FileKind, FileWriter, SegmentMeta, SideWriter};
 use crate::manifest::{Cut, IndexFile, Manifest, SideFile};
 use crate::segment::{Segment, Stored};
-use crate::{ReadError, ReadMode};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
@@ -293,7 +293,7 @@ impl Job {
             let gone = |at: usize| left_out.is_some_and(|bits| bit(bits, at));
             if run.clone().any(|at| !gone(at)) {
                 // Unreadable records are marked, since the job would fail on them again and again.
-                let block = segment.block(run.clone(), ReadMode::Blocking);
+                let block = segment.block_once(run.clone());
                 let block = block.inspect_err(|_| drop(segment.mark_damaged(run.clone())))?;
                 self.read_bytes += block.len_bytes();
                 for at in run.clone().filter(|&at| !gone(at)) {
