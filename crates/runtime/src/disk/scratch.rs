@@ -3,6 +3,8 @@
 use super::closer::ClosedLater;
 use super::{OpenFile, Roots, disk_error};
 use bytes::Bytes;
+use rustix::fs::{Advice, fadvise};
+use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
@@ -10,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_base::disk::{DRAFT_ENDING, DiskError, Drafts, FilePath, FileReader, Scratch};
-use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
+use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, STORE_UNSYNCED_BYTES_MAX};
 
 /// The number of the next draft. Those of an earlier process are removed at the start.
 static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);
@@ -23,6 +25,8 @@ pub(crate) struct ScratchFile {
     is_synced: bool,
     /// Where drafts are written instead, until one fails.
     drafts: Option<Roots>,
+    /// The drafts that are left in the page cache, oldest first, with their bytes.
+    cached: VecDeque<(Arc<OpenFile>, u64)>,
 }
 
 impl ScratchFile {
@@ -39,6 +43,7 @@ impl ScratchFile {
             len_bytes: 0,
             is_synced: false,
             drafts: None,
+            cached: VecDeque::new(),
         })
     }
 
@@ -49,6 +54,18 @@ impl ScratchFile {
             is_synced: true,
             drafts: Some(roots),
             ..self
+        }
+    }
+
+    /// Drops the oldest drafts from the page cache until the rest has at most so many bytes.
+    fn limit_cached(&mut self, bytes_max: u64) {
+        let mut bytes: u64 = self.cached.iter().map(|(_, bytes)| bytes).sum();
+        while bytes > bytes_max
+            && let Some((oldest, its_bytes)) = self.cached.pop_front()
+        {
+            // An error is harmless.
+            let _ = fadvise(&*oldest.file, 0, None, Advice::DontNeed);
+            bytes -= its_bytes;
         }
     }
 }
@@ -86,7 +103,11 @@ impl Drafts for ScratchFile {
             disk_error("write", path.clone(), &error)
         })?;
         self.drafts = Some(roots);
-        Ok((path.clone(), Arc::new(OpenFile { path, file })))
+        let draft = Arc::new(OpenFile { path, file });
+        let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
+        self.cached.push_back((Arc::clone(&draft), bytes));
+        self.limit_cached(SNAPSHOT_CACHED_BYTES_MAX);
+        Ok((draft.path.clone(), draft))
     }
 }
 
@@ -148,13 +169,26 @@ mod tests {
         assert_eq!(reader.read(1, 2).unwrap(), "bc");
         let link = dir.path().join("segment");
         fs::hard_link(dir.path().join(path.as_str()), &link).unwrap();
-        drop(reader);
+        drop((reader, scratch));
         let began = Instant::now();
         while fs::read_dir(dir.path()).unwrap().count() > 1 {
             assert!(began.elapsed() < Duration::from_secs(60), "it stays");
             std::thread::sleep(Duration::from_millis(1));
         }
         assert_eq!(fs::read(link).unwrap(), b"abcd");
+    }
+
+    #[test]
+    fn only_the_newest_drafts_are_left_in_the_cache_and_all_can_be_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut scratch = scratch(dir.path());
+        let readers = ["a", "bb", "ccc"].map(|text| {
+            let written = scratch.write(&FilePath::new(""), &[text.into()]);
+            written.unwrap().1
+        });
+        scratch.limit_cached(5);
+        assert!(scratch.cached.iter().map(|(_, bytes)| *bytes).eq([2, 3]));
+        assert_eq!(readers[0].read(0, 1).unwrap(), "a");
     }
 
     #[test]
