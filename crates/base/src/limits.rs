@@ -389,11 +389,11 @@ pub const CHECKPOINT_CHUNK_BYTES_MAX: usize = 1 << 30;
 pub const SNAPSHOT_BLOB_BYTES: usize = 32 * 1024;
 /// Bytes of a snapshot that are produced in one step.
 pub const SNAPSHOT_STEP_BYTES: usize = 8 * SNAPSHOT_BLOB_BYTES;
+/// Such pieces that wait to be sent to a client.
+pub const SNAPSHOT_STEPS_WAITING_MAX: usize = 2;
 /// The newest values of a received snapshot that are left in the page cache. All of a large one would
 /// push out everything else that the machine uses.
 pub const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// Such pieces that wait to be sent to a client.
-pub const SNAPSHOT_STEPS_WAITING_MAX: usize = 2;
 /// Snapshots that are sent at once; further ones wait. Each keeps the view that it sends alive.
 pub const SNAPSHOTS_MAX: usize = 4;
 /// Time after which a snapshot is broken off if its client reads nothing.

@@ -4,8 +4,7 @@
 //! inbox, or one operation of the disk. So actors and disk interleave in every way that the threads
 //! of a server could. All results are kept for the checks.
 
-use crate::disk::SECTOR_BYTES;
-use crate::disk::SimDisk;
+use crate::disk::{SECTOR_BYTES, SimDisk};
 use crate::sent_state::SentState;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
