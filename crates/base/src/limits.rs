@@ -85,6 +85,8 @@ pub const PEER_SILENCE_MS: u64 = 5_000;
 pub const PEER_DIAL_INTERVAL_MS: u64 = 100;
 /// Time after which the same error with a member is logged again.
 pub const PEER_LOG_AGAIN_MS: u64 = 30_000;
+/// Different errors that are remembered for that. Further ones are logged each time.
+pub const PEER_LOG_MESSAGES_MAX: usize = 256;
 /// Time between two probes of a member.
 pub const PEER_PROBE_INTERVAL_MS: u64 = 4_000;
 /// Unknown members that have connected and whose addresses are kept, so that they can be sent

@@ -1,35 +1,40 @@
-//! Limits repeated log messages: the same text is logged again only after a while.
+//! Limits repeated log messages: the same one is logged again only after a while.
 //!
-//! Without it, every attempt to reach a peer that is down would be logged, ten times a second.
+//! Without it, both ends would log every failed attempt to reach a peer, ten times a second.
 
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
-use tenet_base::limits::PEER_LOG_AGAIN_MS;
+use tenet_base::limits::{PEER_LOG_AGAIN_MS, PEER_LOG_MESSAGES_MAX};
 
-/// Remembers the last message and when it was logged.
+/// Remembers recent messages and when they were logged.
 #[derive(Debug, Default)]
 pub(crate) struct LogLimit {
-    last: Option<(String, Instant)>,
+    /// Hashes, since a stranger may choose the length of a message.
+    recent: Vec<(u64, Instant)>,
 }
 
 impl LogLimit {
     /// Whether to log this message now.
-    pub(crate) fn should_log(&mut self, text: &str) -> bool {
-        self.should_log_at(text, Instant::now())
+    pub(crate) fn should_log(&mut self, message: impl Hash) -> bool {
+        self.should_log_at(message, Instant::now())
     }
 
-    fn should_log_at(&mut self, text: &str, now: Instant) -> bool {
-        let known = self.last.as_ref().is_some_and(|(last, said)| {
-            last == text && now.duration_since(*said) < Duration::from_millis(PEER_LOG_AGAIN_MS)
-        });
-        if !known {
-            self.last = Some((text.to_owned(), now));
+    fn should_log_at(&mut self, message: impl Hash, now: Instant) -> bool {
+        let mut hasher = DefaultHasher::new();
+        message.hash(&mut hasher);
+        let (hash, again) = (hasher.finish(), Duration::from_millis(PEER_LOG_AGAIN_MS));
+        self.recent
+            .retain(|(_, said)| now.duration_since(*said) < again);
+        let is_new = self.recent.iter().all(|(known, _)| *known != hash);
+        if is_new && self.recent.len() < PEER_LOG_MESSAGES_MAX {
+            self.recent.push((hash, now));
         }
-        !known
+        is_new
     }
 
-    /// Forgets the last message after a success, so that the next failure is logged.
+    /// Forgets all messages after a success, so that the next failure is logged.
     pub(crate) fn reset(&mut self) {
-        self.last = None;
+        self.recent.clear();
     }
 }
 
@@ -45,7 +50,19 @@ mod tests {
         assert!(!log_limit.should_log_at("a", start + Duration::from_secs(29)));
         assert!(log_limit.should_log_at("a", start + Duration::from_secs(31)));
         assert!(log_limit.should_log_at("b", start + Duration::from_secs(31)));
+        assert!(!log_limit.should_log_at("a", start + Duration::from_secs(31)));
         log_limit.reset();
         assert!(log_limit.should_log_at("b", start + Duration::from_secs(31)));
+    }
+
+    #[test]
+    fn messages_beyond_the_limit_are_logged_but_not_remembered() {
+        let (mut log_limit, now) = (LogLimit::default(), Instant::now());
+        let mut logged = || {
+            let all = 0..PEER_LOG_MESSAGES_MAX + 2;
+            all.filter(|message| log_limit.should_log_at(message, now))
+                .count()
+        };
+        assert_eq!([logged(), logged()], [PEER_LOG_MESSAGES_MAX + 2, 2]);
     }
 }

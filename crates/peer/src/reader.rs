@@ -71,7 +71,7 @@ pub(crate) async fn run(contact: Arc<Contact>, kind: Kind) {
 
 /// Logs the end of a stream.
 fn log_end(contact: &Contact, kind: Kind, log_limit: &mut LogLimit, end: &End) {
-    if log_limit.should_log(&end.to_string()) {
+    if log_limit.should_log(end.to_string()) {
         tracing::warn!(
             "stream-reader-type" = kind.name(),
             "local-member-id" = %contact.shared.options.local,
@@ -89,7 +89,7 @@ fn log_rejection(contact: &Contact, kind: Kind, log_limit: &mut LogLimit, error:
         error,
         CallError::Status { .. } | CallError::Removed | CallError::Answer(_) | CallError::Tls(_)
     );
-    if is_answer && log_limit.should_log(&error.to_string()) {
+    if is_answer && log_limit.should_log(error.to_string()) {
         tracing::warn!(
             "stream-reader-type" = kind.name(),
             "local-member-id" = %contact.shared.options.local,
@@ -237,7 +237,7 @@ fn take(contact: &Contact, message: Message, log_limit: &mut LogLimit) {
     let kind = message.msg_type;
     if let Err(error) = contact.shared.deliver(message) {
         contact.counts.received_failures.add(1);
-        if log_limit.should_log(&error.to_string()) {
+        if log_limit.should_log(error.to_string()) {
             tracing::warn!(
                 "message-type" = kind,
                 "local-member-id" = %contact.shared.options.local,

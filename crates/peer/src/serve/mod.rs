@@ -8,14 +8,17 @@ mod raft;
 mod response;
 
 use crate::eager;
+use crate::log_limit::LogLimit;
 use crate::transport::Transport;
 use crate::write_timeout::WriteTimeout;
 use http::Request;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use response::ServerResponse;
 use std::convert::Infallible;
+use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +38,7 @@ struct Inner {
     tls: Option<ServerTls>,
     connections: Semaphore,
     snapshots: Semaphore,
+    log_limit: Mutex<LogLimit>,
 }
 
 impl PeerServer {
@@ -44,7 +48,13 @@ impl PeerServer {
             tls,
             connections: Semaphore::new(PEER_CONNECTIONS_MAX),
             snapshots: Semaphore::new(PEER_SNAPSHOTS_RECEIVED_MAX),
+            log_limit: Mutex::default(),
         }))
+    }
+
+    /// Whether to log a rejection, given who is rejected and why. A peer tries again all the time.
+    fn should_log(&self, rejection: impl Hash) -> bool {
+        self.0.log_limit.lock().should_log(rejection)
     }
 
     /// Serves one connection until it ends or the transport stops. `remote` is the address for log
@@ -54,11 +64,13 @@ impl PeerServer {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Ok(_permit) = self.0.connections.try_acquire() else {
-            tracing::warn!(
-                "remote-addr" = remote,
-                "rejected connection on peer endpoint: the limit of {PEER_CONNECTIONS_MAX} \
-                 connections is reached"
-            );
+            if self.should_log(address) {
+                tracing::warn!(
+                    "remote-addr" = remote,
+                    "rejected connection on peer endpoint: the limit of {PEER_CONNECTIONS_MAX} \
+                     connections is reached"
+                );
+            }
             return;
         };
         let mut stopping = self.0.transport.stopping();
@@ -76,13 +88,13 @@ impl PeerServer {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Some(tls) = &self.0.tls else {
-            return self.http(socket, remote).await;
+            return self.http(socket, remote, address).await;
         };
         match tls.accept(socket, address).await {
-            Ok(socket) => self.http(socket, remote).await,
+            Ok(socket) => self.http(socket, remote, address).await,
             Err(error) => {
                 // Port probes only connect and disconnect, so this is not worth a warning.
-                if error.is_end() {
+                if error.is_end() || !self.should_log((address, error.to_string())) {
                     tracing::debug!("remote-addr" = remote, %error, "rejected connection on peer endpoint");
                 } else {
                     tracing::warn!("remote-addr" = remote, %error, "rejected connection on peer endpoint");
@@ -91,7 +103,7 @@ impl PeerServer {
         }
     }
 
-    async fn http<S>(&self, socket: S, remote: &str)
+    async fn http<S>(&self, socket: S, remote: &str, address: Option<IpAddr>)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -106,7 +118,7 @@ impl PeerServer {
             .await;
         if let Err(error) = served {
             // Closed connections are normal; invalid HTTP is worth a warning.
-            if error.is_parse() {
+            if error.is_parse() && self.should_log((address, error.to_string())) {
                 tracing::warn!("remote-addr" = remote, %error, "rejected request on peer endpoint");
             } else {
                 tracing::debug!("remote-addr" = remote, %error, "connection on peer endpoint ended");

@@ -42,7 +42,9 @@ impl PeerServer {
                 .of(whose.unwrap_or_default())
                 .received_failures
                 .add(1);
-            tracing::warn!("remote-addr" = remote, error = %reason, "{text}");
+            if self.should_log((whose, reason.to_string())) {
+                tracing::warn!("remote-addr" = remote, error = %reason, "{text}");
+            }
         };
         let body = read_all(
             request.into_body(),
@@ -111,13 +113,15 @@ impl PeerServer {
         };
         let shared = self.0.transport.shared();
         let refuse = |status, text: &str, line: &str| {
-            tracing::warn!(
-                "local-member-id" = %shared.options.local,
-                "remote-peer-id-from" = %from,
-                "remote-peer-id-header" = headers::text(asked, &TO),
-                "cluster-id" = %shared.options.cluster,
-                "{line}"
-            );
+            if self.should_log((from, line)) {
+                tracing::warn!(
+                    "local-member-id" = %shared.options.local,
+                    "remote-peer-id-from" = %from,
+                    "remote-peer-id-header" = headers::text(asked, &TO),
+                    "cluster-id" = %shared.options.cluster,
+                    "{line}"
+                );
+            }
             error(status, text)
         };
         // An etcd member that gets this status stops for good, so it must be certain.
@@ -251,17 +255,19 @@ impl PeerServer {
     fn incompatible(&self, asked: &HeaderMap, remote: &str) -> Option<ServerResponse> {
         let options = &self.0.transport.shared().options;
         let reason = headers::check(asked, options).err()?;
-        tracing::warn!(
-            "local-member-id" = %options.local,
-            "local-member-cluster-id" = %options.cluster,
-            "local-member-server-version" = options.server_version,
-            "remote-addr" = remote,
-            "remote-peer-server-name" = headers::text(asked, &FROM),
-            "remote-peer-server-version" = headers::text(asked, &SERVER_VERSION),
-            "remote-peer-cluster-id" = headers::text(asked, &CLUSTER_ID),
-            error = %reason,
-            "rejected request of an incompatible peer"
-        );
+        if self.should_log((headers::text(asked, &FROM), reason.to_string())) {
+            tracing::warn!(
+                "local-member-id" = %options.local,
+                "local-member-cluster-id" = %options.cluster,
+                "local-member-server-version" = options.server_version,
+                "remote-addr" = remote,
+                "remote-peer-server-name" = headers::text(asked, &FROM),
+                "remote-peer-server-version" = headers::text(asked, &SERVER_VERSION),
+                "remote-peer-cluster-id" = headers::text(asked, &CLUSTER_ID),
+                error = %reason,
+                "rejected request of an incompatible peer"
+            );
+        }
         Some(error(StatusCode::PRECONDITION_FAILED, reason))
     }
 
@@ -285,11 +291,12 @@ impl PeerServer {
         }
         match PeerUrl::parse_list(urls) {
             Ok(urls) => transport.add_remote(id, &urls),
-            Err(error) => tracing::warn!(
+            Err(error) if self.should_log((id, error.to_string())) => tracing::warn!(
                 "remote-peer-id-from" = %id,
                 %error,
                 "ignored invalid peer URLs of an unknown member"
             ),
+            Err(_) => {}
         }
     }
 

@@ -6,4 +6,5 @@ mod refusals;
 mod secure;
 mod snapshots;
 mod streams;
+mod warnings;
 mod world;
