@@ -203,3 +203,22 @@ impl Drop for WriteTxn<'_> {
         );
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_put_takes_the_path_that_was_prefetched_for_it() {
+        let keys = ["a", "b"].map(Bytes::from);
+        let mut mvcc = Mvcc::default();
+        for _ in 0..2 {
+            mvcc.prefetch(keys.iter().map(|key| &key[..]));
+            let mut txn = mvcc.begin();
+            txn.put(&keys[0], &Bytes::new(), LeaseId(0));
+            txn.end();
+        }
+        let is_left = keys.map(|key| mvcc.paths.take(&key).is_some());
+        assert_eq!(is_left, [false, true]);
+    }
+}

@@ -1,7 +1,7 @@
 //! Builds an index from entries in order, for recovery.
 
 use super::inner::Sep;
-use super::leaf::Keys;
+use super::leaf_keys::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
     Node, Tree,
@@ -11,6 +11,10 @@ use super::{
 const fn filled(max: usize) -> usize {
     max - max / 8
 }
+
+/// Entries that a leaf has memory for beyond its own. So it is not moved for the first of the records
+/// behind the index, and the next ones are overwrites in place.
+const SPARE_ENTRIES: usize = 1;
 
 /// Builds an index from entries in order of (key ascending, revision descending).
 #[derive(Debug, Default)]
@@ -30,7 +34,7 @@ impl Builder {
     /// Adds the next entry. `same` says whether the one before has the same key.
     #[inline]
     pub(crate) fn push(&mut self, key: &[u8], same: bool, entry: Entry) {
-        let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
+        let full = self.entries.len() + SPARE_ENTRIES >= filled(LEAF_ENTRIES_MAX)
             || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
         let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
         if !self.entries.is_empty() && ((full && !same) || overfull) {
@@ -51,14 +55,16 @@ impl Builder {
     }
 
     fn end_leaf(&mut self) {
+        let count = self.key_starts.len();
         self.key_starts.push(self.key_bytes.len());
-        let keys = Keys::of_whole(&self.key_bytes, &self.key_starts);
-        let leaf = Leaf::of(keys, self.entries.clone(), self.continues);
+        let key = |at| KeyRef::of(&self.key_bytes[self.key_starts[at]..self.key_starts[at + 1]]);
+        let mut entries = Vec::with_capacity(self.entries.len() + SPARE_ENTRIES);
+        entries.append(&mut self.entries);
+        let leaf = Leaf::of(Keys::build(count, key), entries, self.continues);
         self.leaves
             .push((self.sep.take(), Child::new(Node::Leaf(leaf))));
         self.key_starts.clear();
         self.key_bytes.clear();
-        self.entries.clear();
     }
 
     /// The index of all entries added.

@@ -7,6 +7,7 @@
 //! until a child is added or removed.
 
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
+use std::hint::black_box;
 use std::sync::Arc;
 use tenet_base::cache_lines::lines;
 use tenet_base::key_head::{HEAD_BYTES, head};
@@ -193,10 +194,28 @@ impl Seps {
 }
 
 /// An inner node.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Inner {
     pub(super) seps: Seps,
     pub(super) children: Vec<Child>,
+}
+
+impl Clone for Inner {
+    /// Copies the node for the writer, with space for one more child.
+    fn clone(&self) -> Self {
+        // An atomic increment waits for its cache miss. These loads have all misses under way at once.
+        let counts = self
+            .children
+            .iter()
+            .map(|child| Arc::strong_count(&child.node));
+        black_box(counts.sum::<usize>() + Arc::strong_count(&self.seps.items));
+        let mut children = Vec::with_capacity(self.children.len() + 1);
+        children.extend_from_slice(&self.children);
+        Inner {
+            seps: self.seps.clone(),
+            children,
+        }
+    }
 }
 
 impl Inner {

@@ -1,6 +1,6 @@
 //! Keys as stored in the index, and ranges of keys.
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use std::cmp::Ordering;
 use std::ops::Range;
 
@@ -52,11 +52,13 @@ impl<'a> KeyRef<'a> {
 
     /// Appends part of the key's bytes.
     #[inline]
-    pub(crate) fn copy_part(&self, part: Range<usize>, out: &mut Vec<u8>) {
+    pub(crate) fn copy_part(&self, part: Range<usize>, out: &mut impl BufMut) {
         let split = self.prefix.len();
         let (start, end) = (part.start, part.end);
-        out.extend_from_slice(&self.prefix[start.min(split)..end.min(split)]);
-        out.extend_from_slice(&self.rest[start.max(split) - split..end.max(split) - split]);
+        if start < split {
+            out.put_slice(&self.prefix[start..end.min(split)]);
+        }
+        out.put_slice(&self.rest[start.max(split) - split..end.max(split) - split]);
     }
 
     pub(crate) fn to_bytes(self) -> Bytes {

@@ -1,224 +1,26 @@
 //! The leaves of the index.
 //!
-//! A leaf holds entries in order of (key ascending, revision descending). Its keys are stored
-//! separately, each once however many revisions it has, with their common prefix removed. Versions
-//! of a leaf share the keys until one is added or removed.
+//! A leaf holds entries in order of (key ascending, revision descending). Its [`Keys`] are
+//! stored separately, each once however many revisions it has.
 //!
 //! Its newest overwrites are not among its entries. Invariant: both together are at most
 //! [`LEAF_ENTRIES_MAX`].
 
+use super::leaf_keys::Keys;
 use super::overwrites::{Overwrite, Overwrites};
 use super::starts::Starts;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary};
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::ops::Range;
-use std::sync::Arc;
-use tenet_base::cache_lines::lines;
-use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_store::Rev;
 
 /// How much a full vector grows. It is little, since leaves live long and unused capacity adds up.
 const GROWTH: usize = 8;
 
-/// The distinct keys of a leaf, in order.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Keys {
-    /// The common prefix, then the rest of each key.
-    bytes: Vec<u8>,
-    /// The end of each key's rest in `bytes`.
-    ends: Vec<u32>,
-    prefix: u32,
-}
-
-impl Keys {
-    pub(super) fn len(&self) -> usize {
-        self.ends.len()
-    }
-
-    pub(super) fn prefix(&self) -> &[u8] {
-        &self.bytes[..self.prefix as usize]
-    }
-
-    fn span(&self, at: usize) -> Range<usize> {
-        let start = if at == 0 {
-            self.prefix
-        } else {
-            self.ends[at - 1]
-        };
-        start as usize..self.ends[at] as usize
-    }
-
-    fn rest(&self, at: usize) -> &[u8] {
-        &self.bytes[self.span(at)]
-    }
-
-    /// The [`head`] of a key's rest, with one load unless it is near the end.
-    #[inline]
-    fn head(&self, at: usize) -> u64 {
-        let span = self.span(at);
-        let behind = u64::MAX.unbounded_shr(8 * span.len().min(HEAD_BYTES) as u32);
-        head(&self.bytes[span.start..]) & !behind
-    }
-
-    pub(super) fn get(&self, at: usize) -> KeyRef<'_> {
-        KeyRef {
-            prefix: self.prefix(),
-            rest: self.rest(at),
-        }
-    }
-
-    /// The total length of all keys without a shared prefix: an upper bound for a join, whatever
-    /// prefix its keys have in common.
-    pub(super) fn full_len(&self) -> usize {
-        self.bytes.len() + self.len().saturating_sub(1) * self.prefix as usize
-    }
-
-    /// The number of bytes stored for all keys.
-    pub(super) fn byte_len(&self) -> usize {
-        self.bytes.len()
-    }
-
-    /// Loads what a search reads into the cache, unless the keys are long. The result has no meaning.
-    pub(super) fn load(&self) -> usize {
-        let bytes = lines(&self.bytes).take(8).map(|byte| u32::from(*byte));
-        let all = bytes.chain(lines(&self.ends).copied());
-        all.fold(0, |sum, number| sum ^ number as usize)
-    }
-
-    /// The number of `key`, or as an error that of the first key above it.
-    pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        let prefix = self.prefix();
-        let Some(rest) = key.strip_prefix(prefix) else {
-            // Without the prefix it sorts before or after all keys.
-            return Err(if key < prefix { 0 } else { self.len() });
-        };
-        let wanted = head(rest);
-        let (mut low, mut high) = (0, self.len());
-        while low < high {
-            let middle = usize::midpoint(low, high);
-            let by_head = self.head(middle).cmp(&wanted);
-            match by_head.then_with(|| self.rest(middle).cmp(rest)) {
-                Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Ok(middle),
-                Ordering::Greater => high = middle,
-            }
-        }
-        Err(low)
-    }
-
-    /// Builds the keys in exactly the memory that they need.
-    fn build<'a>(keys: impl Iterator<Item = KeyRef<'a>> + Clone) -> Keys {
-        let mut ends = keys.clone();
-        let Some(first) = ends.next() else {
-            return Keys::default();
-        };
-        let last = ends.last().unwrap_or(first);
-        let prefix = first.common_len(&last);
-        let (mut count, mut bytes) = (0, prefix);
-        for key in keys.clone() {
-            count += 1;
-            bytes += key.len() - prefix;
-        }
-        let mut built = Keys {
-            bytes: Vec::with_capacity(bytes),
-            ends: Vec::with_capacity(count),
-            prefix: prefix as u32,
-        };
-        first.copy_part(0..prefix, &mut built.bytes);
-        for key in keys {
-            key.copy_part(prefix..key.len(), &mut built.bytes);
-            built.push_end();
-        }
-        built
-    }
-
-    /// The same for whole keys that follow each other in `bytes`, each between two `borders`.
-    pub(super) fn of_whole(bytes: &[u8], borders: &[usize]) -> Keys {
-        let count = borders.len() - 1;
-        let key = |at: usize| &bytes[borders[at]..borders[at + 1]];
-        let prefix = KeyRef::of(key(0)).common_with(key(count - 1));
-        let mut built = Keys {
-            bytes: Vec::with_capacity(bytes.len() - (count - 1) * prefix),
-            ends: Vec::with_capacity(count),
-            prefix: prefix as u32,
-        };
-        built.bytes.extend_from_slice(&key(0)[..prefix]);
-        for at in 0..count {
-            built.bytes.extend_from_slice(&key(at)[prefix..]);
-            built.push_end();
-        }
-        built
-    }
-
-    fn push_end(&mut self) {
-        let end = u32::try_from(self.bytes.len()).expect("a leaf's keys fit in 4 GB");
-        self.ends.push(end);
-    }
-
-    /// Adds `key`, which is not present, at position `at`.
-    fn insert(self: &mut Arc<Self>, at: usize, key: &[u8]) {
-        let Some(rest) = key.strip_prefix(self.prefix()) else {
-            let before = (0..at).map(|number| self.get(number));
-            let after = (at..self.len()).map(|number| self.get(number));
-            let all = before.chain(std::iter::once(KeyRef::of(key))).chain(after);
-            *self = Arc::new(Keys::build(all));
-            return;
-        };
-        match Arc::get_mut(self) {
-            Some(keys) => keys.insert_here(at, rest),
-            None => *self = Arc::new(self.with(at, rest)),
-        }
-    }
-
-    /// Adds a key that has the prefix, in place.
-    fn insert_here(&mut self, at: usize, rest: &[u8]) {
-        let start = self.bytes_start(at);
-        if self.bytes.capacity() - self.bytes.len() < rest.len() {
-            self.bytes.reserve_exact(rest.len() * GROWTH);
-        }
-        if self.ends.len() == self.ends.capacity() {
-            self.ends.reserve_exact(GROWTH);
-        }
-        self.bytes.extend_from_slice(rest);
-        self.bytes[start..].rotate_right(rest.len());
-        self.ends.insert(at, start as u32);
-        for end in &mut self.ends[at..] {
-            *end += rest.len() as u32;
-        }
-    }
-
-    /// A copy with one more key that has the prefix, in exactly the memory that it needs.
-    fn with(&self, at: usize, rest: &[u8]) -> Keys {
-        let start = self.bytes_start(at);
-        let mut bytes = Vec::with_capacity(self.bytes.len() + rest.len());
-        bytes.extend_from_slice(&self.bytes[..start]);
-        bytes.extend_from_slice(rest);
-        bytes.extend_from_slice(&self.bytes[start..]);
-        let mut ends = Vec::with_capacity(self.ends.len() + 1);
-        ends.extend_from_slice(&self.ends[..at]);
-        ends.push((start + rest.len()) as u32);
-        ends.extend(self.ends[at..].iter().map(|end| end + rest.len() as u32));
-        Keys {
-            bytes,
-            ends,
-            prefix: self.prefix,
-        }
-    }
-
-    fn bytes_start(&self, at: usize) -> usize {
-        if at == 0 {
-            self.prefix as usize
-        } else {
-            self.ends[at - 1] as usize
-        }
-    }
-}
-
 /// A leaf.
 #[derive(Debug)]
 pub(super) struct Leaf {
-    pub(super) keys: Arc<Keys>,
+    pub(super) keys: Keys,
     pub(super) entries: Vec<Entry>,
     pub(super) starts: Starts,
     /// Whether the previous leaf ends with newer entries of the first key, so that its head is not
@@ -237,7 +39,7 @@ impl Clone for Leaf {
 impl Leaf {
     pub(super) fn new() -> Self {
         Leaf {
-            keys: Arc::new(Keys::default()),
+            keys: Keys::default(),
             entries: Vec::new(),
             starts: Starts::default(),
             continues: false,
@@ -261,13 +63,13 @@ impl Leaf {
                 ..*entry
             });
         }
-        Leaf::of(Keys::build(used.into_iter()), packed, continues)
+        Leaf::of(Keys::build(used.len(), |at| used[at]), packed, continues)
     }
 
     /// Builds a leaf of `entries`, whose key numbers refer to `keys`. Each key must have an entry.
     pub(super) fn of(keys: Keys, entries: Vec<Entry>, continues: bool) -> Self {
         Leaf {
-            keys: Arc::new(keys),
+            keys,
             starts: Starts::of(&entries),
             entries,
             continues,
@@ -313,7 +115,7 @@ impl Leaf {
         }
         entries.extend_from_slice(&self.entries[copied..]);
         Leaf {
-            keys: Arc::clone(&self.keys),
+            keys: self.keys.clone(),
             starts: Starts::of(&entries),
             entries,
             continues: self.continues,
@@ -339,9 +141,7 @@ impl Leaf {
     /// Whether key number `number` is `key`, and its head is here.
     #[inline]
     pub(super) fn has_head(&self, number: usize, key: &[u8]) -> bool {
-        number < self.keys.len()
-            && (number > 0 || !self.continues)
-            && key.strip_prefix(self.keys.prefix()) == Some(self.keys.rest(number))
+        (number > 0 || !self.continues) && self.keys.has_at(number, key)
     }
 
     /// Writes key number `key` in place, and returns the new entry. `None` if the key is not alive, or
@@ -397,7 +197,7 @@ impl Leaf {
         let number = found.unwrap_or_else(|above| above);
         let start = self.start_of(number);
         if found.is_err() {
-            self.keys.insert(number, key);
+            self.keys = self.keys.with(number, key);
             for entry in &mut self.entries[start..] {
                 entry.key += 1;
             }
@@ -421,12 +221,23 @@ impl Leaf {
     /// the left one.
     pub(super) fn split(&mut self, key: &[u8]) -> Leaf {
         let at = self.split_point(key);
-        let keys: Vec<KeyRef<'_>> = (0..self.keys.len()).map(|at| self.keys.get(at)).collect();
         let inside = self.entries[at - 1].key == self.entries[at].key;
-        let left = Leaf::pack(&keys, &self.entries[..at], self.continues);
-        let right = Leaf::pack(&keys, &self.entries[at..], inside);
-        *self = left;
+        let right = self.part(at..self.entries.len(), inside);
+        *self = self.part(0..at, self.continues);
         right
+    }
+
+    /// A leaf of some of the entries, in exactly the memory that it needs.
+    fn part(&self, part: Range<usize>, continues: bool) -> Leaf {
+        let entries = &self.entries[part];
+        let (first, last) = (entries[0].key, entries[entries.len() - 1].key);
+        let key = |at| self.keys.get(usize::from(first) + at);
+        let renumbered = entries.iter().map(|entry| Entry {
+            key: entry.key - first,
+            ..*entry
+        });
+        let keys = Keys::build(usize::from(last - first) + 1, key);
+        Leaf::of(keys, renumbered.collect(), continues)
     }
 
     /// Where to split. If the new entry belongs to the last key and is its only one, before it, so
@@ -464,10 +275,7 @@ impl Leaf {
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>()
-            + size_of::<Keys>()
-            + self.keys.bytes.capacity()
-            + self.keys.ends.capacity() * size_of::<u32>()
+        self.entries.capacity() * size_of::<Entry>() + self.keys.heap_bytes()
     }
 
     pub(super) fn summary(&self) -> Summary {

@@ -25,6 +25,7 @@ mod count;
 mod inner;
 mod key;
 mod leaf;
+mod leaf_keys;
 mod overwrites;
 mod prefetch;
 mod prune;
