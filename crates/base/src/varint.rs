@@ -15,31 +15,19 @@ pub fn put(out: &mut Vec<u8>, mut value: u64) {
 
 /// Removes a number from the front of `data`; `None` if it is incomplete, longer than 64 bits, or
 /// not in its shortest form.
-#[inline]
+// Always, so that the position of the caller stays in registers: a start decodes a hundred million.
+#[inline(always)]
 pub fn take(data: &mut &[u8]) -> Option<u64> {
     if let [byte @ ..0x80, rest @ ..] = *data {
         *data = rest;
         return Some(u64::from(*byte));
     }
-    if let [low, high @ 1..0x80, rest @ ..] = *data {
-        *data = rest;
-        return Some(u64::from(low & 0x7f) | u64::from(*high) << 7);
-    }
-    take_long(data)
-}
-
-#[inline]
-fn take_long(data: &mut &[u8]) -> Option<u64> {
     let mut value = 0u64;
     for at in 0..LEN_MAX {
         let byte = *data.get(at)?;
-        let bits = u64::from(byte & 0x7f);
-        if at == LEN_MAX - 1 && bits > 1 {
-            return None;
-        }
-        value |= bits << (7 * at);
-        if byte & 0x80 == 0 {
-            if byte == 0 && at > 0 {
+        value |= u64::from(byte & 0x7f) << (7 * at);
+        if byte < 0x80 {
+            if byte == 0 || (at == LEN_MAX - 1 && byte > 1) {
                 return None;
             }
             *data = &data[at + 1..];
@@ -55,7 +43,8 @@ mod tests {
 
     #[test]
     fn numbers_come_back_and_damage_does_not_pass() {
-        for value in [0, 1, 127, 128, 300, 1 << 35, u64::MAX] {
+        let borders = (0..64).flat_map(|bits| [(1 << bits) - 1, 1 << bits]);
+        for value in borders.chain([300, u64::MAX]) {
             let mut out = Vec::new();
             put(&mut out, value);
             let mut rest = &out[..];
@@ -64,6 +53,10 @@ mod tests {
             assert_eq!(take(&mut &out[..out.len() - 1]), None);
         }
         assert_eq!(take(&mut &[0x80, 0x00][..]), None, "not the shortest form");
-        assert_eq!(take(&mut &[0xff; 10][..]), None, "more than 64 bits");
+        assert_eq!(take(&mut &[0x81, 0x80, 0x00][..]), None, "nor is this");
+        for last in [0x02, 0xff] {
+            let long = [[0xff; 9].as_slice(), &[last, 0x01]].concat();
+            assert_eq!(take(&mut &long[..]), None, "more than 64 bits");
+        }
     }
 }

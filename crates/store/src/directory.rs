@@ -47,6 +47,7 @@ impl End {
 }
 
 /// The range of record `at` in the segment's data.
+#[inline]
 fn span(ends: &[End], at: usize) -> Range<usize> {
     let start = at.checked_sub(1).map_or(0, |before| ends[before].place());
     start..ends[at].place()
@@ -61,6 +62,7 @@ impl Directory {
         self.first.main + (self.span - 1) as i64
     }
 
+    #[inline]
     pub(crate) fn len(&self) -> usize {
         self.ends.len()
     }
@@ -71,10 +73,12 @@ impl Directory {
     }
 
     /// The range of record `at` in the segment's data.
+    #[inline]
     pub(crate) fn span(&self, at: usize) -> Range<usize> {
         span(&self.ends, at)
     }
 
+    #[inline]
     pub(crate) fn rev(&self, at: usize) -> Rev {
         match self.distances.get(at) {
             Some(distance) => distance.from(self.first.main),
@@ -82,11 +86,13 @@ impl Directory {
         }
     }
 
+    #[inline]
     pub(crate) fn is_tombstone(&self, at: usize) -> bool {
         self.ends[at].end & TOMBSTONE != 0
     }
 
     /// The CRC-32C of record `at`.
+    #[inline]
     pub(crate) fn crc(&self, at: usize) -> u32 {
         self.ends[at].crc
     }
@@ -170,15 +176,15 @@ impl Distance {
 pub(crate) struct DirectoryBuilder {
     first: Option<Rev>,
     ends: Vec<End>,
+    /// Empty as long as that of the [`Directory`] would be.
     distances: Vec<Distance>,
 }
 
 impl DirectoryBuilder {
     pub(crate) fn with_capacity(records: usize) -> Self {
         DirectoryBuilder {
-            first: None,
             ends: Vec::with_capacity(records),
-            distances: Vec::with_capacity(records),
+            ..DirectoryBuilder::default()
         }
     }
 
@@ -225,16 +231,32 @@ impl DirectoryBuilder {
             );
         };
         let tombstone = if tombstone { TOMBSTONE } else { 0 };
+        if !self.distances.is_empty() || (main as usize, rev.sub) != (self.ends.len(), 0) {
+            self.push_distance(Distance { main, sub: rev.sub });
+        }
         self.ends.push(End {
             end: end as u32 | tombstone,
             crc,
         });
-        self.distances.push(Distance { main, sub: rev.sub });
+    }
+
+    #[inline(never)]
+    fn push_distance(&mut self, distance: Distance) {
+        if self.distances.is_empty() {
+            self.distances.reserve(self.ends.capacity());
+            let dense = (0..self.ends.len() as u32).map(|main| Distance { main, sub: 0 });
+            self.distances.extend(dense);
+        }
+        self.distances.push(distance);
     }
 
     /// The position of the record at `rev`.
     pub(crate) fn find(&self, rev: Rev) -> Option<usize> {
         let first = self.first?;
+        if self.distances.is_empty() {
+            let at = usize::try_from(rev.main.checked_sub(first.main)?).ok()?;
+            return (at < self.len() && rev.sub == 0).then_some(at);
+        }
         let found = self
             .distances
             .binary_search_by_key(&rev, |distance| distance.from(first.main));
@@ -250,17 +272,12 @@ impl DirectoryBuilder {
     /// same buffers. `None` if it has no records.
     pub(crate) fn cut(&mut self) -> Option<Directory> {
         let first = self.first.take()?;
-        let last = self.distances.last()?;
-        let mut numbered = self.distances.iter().zip(0..);
-        let is_dense = first.sub == 0
-            && last.main as usize == self.distances.len() - 1
-            && numbered.all(|(distance, main)| *distance == Distance { main, sub: 0 });
-        let distances = if is_dense { &[] } else { &self.distances[..] };
+        let last = self.distances.last();
         let directory = Directory {
             first,
-            span: u64::from(last.main) + 1,
+            span: last.map_or(self.ends.len() as u64, |last| u64::from(last.main) + 1),
             ends: self.ends.as_slice().into(),
-            distances: distances.into(),
+            distances: self.distances.as_slice().into(),
         };
         self.ends.clear();
         self.distances.clear();
@@ -293,7 +310,9 @@ mod tests {
             }
             let mut builder = DirectoryBuilder::default();
             for (at, rev) in revs.iter().enumerate() {
+                assert_eq!(builder.find(*rev), None);
                 builder.push(*rev, rev.sub == 1, 3 * at + 3, at as u32);
+                assert!((0..=at).all(|at| builder.find(revs[at]) == Some(at)));
             }
             let directory = builder.cut().expect("records");
             assert!(builder.is_empty() && builder.cut().is_none());

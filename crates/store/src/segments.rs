@@ -269,11 +269,9 @@ impl Store {
     /// records are released; no durable index names them, so their space can be freed at once.
     pub fn recovered(&mut self, live: &RecordSet, behind_index: u64) {
         for number in 0..self.list.sealed.len() {
-            for at in 0..self.list.sealed[number].segment.directory().len() {
-                let place = self.list.sealed[number].segment.info(number, at).place;
-                if !live.contains(place) {
-                    self.mark_released(number, at);
-                }
+            let len = self.list.sealed[number].segment.directory().len();
+            for at in live.lacking(number, len) {
+                self.mark_released(number, at);
             }
         }
         self.droppable = self.releases;

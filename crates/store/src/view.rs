@@ -157,6 +157,23 @@ impl View {
         }
     }
 
+    /// Calls `see` for all records, oldest first, with the revision, whether it is a tombstone, and the
+    /// place. That is faster than [`View::scan_infos`].
+    #[inline]
+    pub fn for_each_place(&self, mut see: impl FnMut(Rev, bool, Place)) {
+        for (placed, segment) in self.sealed.iter().chain(&*self.tail).zip(0..) {
+            let directory = placed.segment.directory();
+            for at in 0..directory.len() {
+                let slot = at as u32;
+                see(
+                    directory.rev(at),
+                    directory.is_tombstone(at),
+                    Place { segment, slot },
+                );
+            }
+        }
+    }
+
     /// Like [`View::scan`], but returns metadata without reading any record.
     pub fn scan_infos(&self, from: Rev) -> impl Iterator<Item = RecordInfo> + '_ {
         let first = self.segment_of(from).unwrap_or(0);

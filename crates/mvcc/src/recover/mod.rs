@@ -178,7 +178,7 @@ impl<'a> Cursor<'a> {
         self.end - self.rest.len() as u64
     }
 
-    #[inline]
+    #[inline(always)]
     fn number(&mut self) -> Option<u64> {
         varint::take(&mut self.rest)
     }

@@ -12,6 +12,8 @@ const REVISIONS_PER_RECORD: u64 = 8;
 const NAMED: u8 = 1;
 const TOMBSTONE: u8 = 2;
 const MARKS_PER_BYTE: usize = 4;
+/// Marks that are set together, so that their cache misses overlap.
+const WAITING_MAX: usize = if cfg!(test) { 3 } else { 256 };
 
 /// The records that an index names.
 pub(super) struct Named<'a> {
@@ -19,6 +21,8 @@ pub(super) struct Named<'a> {
     /// The revision of the first mark. Those of the following marks descend.
     newest: i64,
     marks: Vec<u8>,
+    /// Marks that are not set yet: the number and the bits of each.
+    waiting: Vec<(usize, u8)>,
     /// The records that were found, and those of them that are named as tombstones.
     found: RecordSet,
     tombstones: RecordSet,
@@ -34,31 +38,53 @@ impl<'a> Named<'a> {
             view,
             newest,
             marks: vec![0; marks.div_ceil(MARKS_PER_BYTE)],
+            waiting: Vec::with_capacity(WAITING_MAX),
             found: RecordSet::default(),
             tombstones: RecordSet::default(),
             last_found: None,
         }
     }
 
-    /// The byte with the mark of a revision and the shift in it, if it can be marked.
+    /// The number of the mark of a revision, if it can be marked.
     #[inline]
-    fn mark_of(&mut self, rev: Rev) -> Option<(&mut u8, usize)> {
+    fn number_of(&self, rev: Rev) -> Option<usize> {
         let at = usize::try_from(self.newest - rev.main).ok();
-        let at = at.filter(|_| rev.sub == 0)?;
-        let byte = self.marks.get_mut(at / MARKS_PER_BYTE)?;
-        Some((byte, 2 * (at % MARKS_PER_BYTE)))
+        at.filter(|at| rev.sub == 0 && at / MARKS_PER_BYTE < self.marks.len())
     }
 
-    /// Adds what an entry names.
+    /// The byte with a mark, and the shift in it.
+    #[inline]
+    fn mark(&mut self, number: usize) -> (&mut u8, usize) {
+        let byte = &mut self.marks[number / MARKS_PER_BYTE];
+        (byte, 2 * (number % MARKS_PER_BYTE))
+    }
+
+    fn rev_of(&self, number: usize) -> Rev {
+        Rev::new(self.newest - number as i64, 0)
+    }
+
+    /// Adds what an entry names. An error may be that of an earlier entry.
     #[inline]
     pub(super) fn insert(&mut self, rev: Rev, tombstone: bool) -> Result<(), String> {
-        let Some((byte, shift)) = self.mark_of(rev) else {
+        let Some(number) = self.number_of(rev) else {
             return self.search(rev, tombstone);
         };
-        if *byte >> shift & NAMED != 0 {
-            return Err(mismatch(rev));
+        let bits = NAMED | (TOMBSTONE * u8::from(tombstone));
+        self.waiting.push((number, bits));
+        match self.waiting.len() {
+            WAITING_MAX => self.set_waiting(),
+            _ => Ok(()),
         }
-        *byte |= (NAMED | (TOMBSTONE * u8::from(tombstone))) << shift;
+    }
+
+    fn set_waiting(&mut self) -> Result<(), String> {
+        while let Some((number, bits)) = self.waiting.pop() {
+            let (byte, shift) = self.mark(number);
+            if *byte >> shift & NAMED != 0 {
+                return Err(mismatch(self.rev_of(number)));
+            }
+            *byte |= bits << shift;
+        }
         Ok(())
     }
 
@@ -76,28 +102,37 @@ impl<'a> Named<'a> {
 
     /// Compares all that was added with the records.
     pub(super) fn check(&mut self) -> Result<(), String> {
-        self.view.scan_infos(Rev::MIN).try_for_each(|record| {
-            let tombstone = match self.mark_of(record.rev) {
-                Some((byte, shift)) if *byte >> shift & NAMED != 0 => {
-                    let tombstone = *byte >> shift & TOMBSTONE != 0;
-                    *byte &= !((NAMED | TOMBSTONE) << shift);
-                    self.found.insert(record.place);
-                    tombstone
-                }
-                Some(_) => return Ok(()),
-                None => match self.found.contains(record.place) {
-                    true => self.tombstones.contains(record.place),
-                    false => return Ok(()),
-                },
-            };
-            let matches = tombstone == record.tombstone;
-            matches.then_some(()).ok_or_else(|| mismatch(record.rev))
-        })?;
+        self.set_waiting()?;
+        let mut wrong = None;
+        self.view.for_each_place(|rev, tombstone, place| {
+            if self.take(rev, place) == Some(!tombstone) {
+                wrong.get_or_insert(rev);
+            }
+        });
+        if let Some(rev) = wrong {
+            return Err(mismatch(rev));
+        }
         let Some(left) = self.marks.iter().position(|byte| *byte != 0) else {
             return Ok(());
         };
         let at = left * MARKS_PER_BYTE + self.marks[left].trailing_zeros() as usize / 2;
-        Err(lacking(Rev::new(self.newest - at as i64, 0)))
+        Err(lacking(self.rev_of(at)))
+    }
+
+    /// Whether a record is named as a tombstone; `None` if it is not named. Turns its mark into a find.
+    #[inline]
+    fn take(&mut self, rev: Rev, place: Place) -> Option<bool> {
+        let Some(number) = self.number_of(rev) else {
+            let is_named = self.found.contains(place);
+            return is_named.then(|| self.tombstones.contains(place));
+        };
+        let (byte, shift) = self.mark(number);
+        let bits = *byte >> shift;
+        *byte &= !((NAMED | TOMBSTONE) << shift);
+        (bits & NAMED != 0).then(|| {
+            self.found.insert(place);
+            bits & TOMBSTONE != 0
+        })
     }
 
     /// The records, after [`Named::check`].
@@ -148,7 +183,7 @@ mod tests {
 
             let view = store.view();
             let mut named = Named::new(&view, 23, rng.below(4));
-            let is_marked = named.mark_of(rev).is_some();
+            let is_marked = named.number_of(rev).is_some();
             let mut each = entries.iter();
             let added = each.try_for_each(|&(rev, tombstone)| named.insert(rev, tombstone));
             assert_eq!(added.and_then(|()| named.check()), expected);
