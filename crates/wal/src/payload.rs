@@ -119,6 +119,16 @@ pub(crate) fn encode_entry_head(entry: &Entry) -> Short {
     })
 }
 
+/// The length of [`encode_entry_head`], without encoding it.
+pub(crate) fn entry_head_len(entry: &Entry) -> usize {
+    let field = |value: u64| 2 + value.max(1).ilog2() as usize / 7;
+    let data = match entry.data.len() {
+        0 => 0,
+        len => field(len as u64),
+    };
+    field(i64::from(entry.entry_type) as u64) + field(entry.term) + field(entry.index) + data
+}
+
 /// Encodes a hard state, always with all three fields.
 pub(crate) fn encode_state(state: &HardState) -> Short {
     Short::build(|buffer| {
@@ -279,6 +289,7 @@ mod tests {
         ] {
             let bytes = [encode_entry_head(&entry).as_slice(), &entry.data].concat();
             assert_eq!(bytes, entry.encode_to_vec());
+            assert_eq!(bytes.len(), entry_head_len(&entry) + entry.data.len());
             let decoded = Payload::decode(&record(Kind::Entry, &bytes));
             let Some(Payload::Entry(view)) = decoded else {
                 panic!("{decoded:?}")

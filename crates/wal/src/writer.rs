@@ -20,6 +20,7 @@ use crate::log_map::{LogMap, Place};
 use crate::name::{PREPARED_NAMES, SegmentName, segment_of};
 use crate::payload::{
     Metadata, Position, encode_entry_head, encode_metadata, encode_position, encode_state,
+    entry_head_len,
 };
 use crate::read_back::Span;
 use std::collections::VecDeque;
@@ -53,7 +54,7 @@ const STATE_BYTES_MAX: u64 = 56;
 pub fn batch_bytes(entries: &[Entry]) -> u64 {
     let frames = entries
         .iter()
-        .map(|entry| frame_bytes_max(encode_entry_head(entry).as_slice().len() + entry.data.len()));
+        .map(|entry| frame_bytes_max(entry_head_len(entry) + entry.data.len()));
     frames.sum::<u64>() + STATE_BYTES_MAX
 }
 
@@ -79,6 +80,8 @@ pub struct WalWriter {
     options: Options,
     /// All segments, oldest first; the last one is being written.
     segments: VecDeque<Segment>,
+    /// The path of the last segment.
+    path: FilePath,
     /// The offset of the next frame in the last segment.
     offset: u64,
     /// Bytes reserved for the last segment.
@@ -225,13 +228,15 @@ impl WalWriter {
                 len_bytes: *len_bytes,
                 locked: at >= resume.locked_from,
             });
+        let (last, last_bytes) = resume.sizes.last().expect("a log has a segment");
         WalWriter {
+            path: last.path(&dir),
             dir,
             metadata,
             options,
             segments: segments.collect(),
             offset: resume.offset,
-            capacity: resume.sizes.last().map_or(0, |(_, bytes)| *bytes),
+            capacity: *last_bytes,
             crc: resume.crc,
             state: resume.state,
             state_behind: false,
@@ -571,7 +576,7 @@ impl WalWriter {
         );
         encoder.record(Kind::State, &[encode_state(&state).as_slice()]);
         (self.state, self.state_behind) = (state, false);
-        let path = self.current().path(&self.dir);
+        let path = self.path.clone();
         self.write(path.clone(), encoder, ops);
         ops.push(DiskOp::SyncData { path });
     }
@@ -618,9 +623,9 @@ impl WalWriter {
     fn start_next(&mut self, next: Preparation, ops: &mut Vec<DiskOp>) {
         let old = self.segments.back_mut().expect("a log has a segment");
         old.len_bytes = self.offset;
-        let (seq, path) = (old.name.seq + 1, old.name.path(&self.dir));
+        let seq = old.name.seq + 1;
         ops.push(DiskOp::SetLen {
-            path,
+            path: self.path.clone(),
             len: self.offset,
         });
 
@@ -645,7 +650,8 @@ impl WalWriter {
         });
         (self.offset, self.capacity) = (0, capacity);
         self.write(prepared.clone(), encoder, ops);
-        let path = name.path(&self.dir);
+        self.path = name.path(&self.dir);
+        let path = self.path.clone();
         ops.extend([
             DiskOp::SyncData {
                 path: prepared.clone(),
