@@ -156,7 +156,8 @@ pub(crate) fn unpack<T>(mail: &mut Vec<Mail<T>>, into: &mut Vec<T>) -> bool {
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Entries that a light batch of the consensus thread commits and sends, and the bytes of its messages.
+/// Entries that a light batch of the consensus thread appends, or commits and sends, and the bytes of its
+/// messages.
 const LIGHT_ENTRIES_MAX: usize = 8;
 const LIGHT_BYTES_MAX: usize = 32 * 1024;
 
@@ -267,6 +268,8 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
     let is_light = is_light(&out);
     let applies = out.take_applies();
     if !out.appends.is_empty() {
+        let entries: usize = out.appends.iter().map(|some| some.entries.len()).sum();
+        mailboxes.late_wake.set_loaded(entries > LIGHT_ENTRIES_MAX);
         mailboxes.syncing.store(true, Ordering::SeqCst);
         mailboxes.log.push_all(
             out.appends
@@ -488,5 +491,51 @@ fn send_inputs(inputs: Vec<Input<TaskWaiter>>, urgent: bool, mailboxes: &Mailbox
         }
     } else {
         mailboxes.consensus.push_all(inputs);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_member::LogAppend;
+    use tenet_proto::raftpb::{Entry, HardState};
+
+    fn entries(count: usize, bytes: usize) -> Vec<Entry> {
+        let entry = Entry {
+            data: vec![0; bytes].into(),
+            ..Entry::default()
+        };
+        vec![entry; count]
+    }
+
+    #[test]
+    fn a_batch_with_many_or_long_entries_is_left_to_the_workers() {
+        let sends = |entries| {
+            let mut out = Outputs::default();
+            out.messages.push(Message {
+                entries,
+                ..Message::default()
+            });
+            is_light(&out)
+        };
+        assert!(sends(entries(LIGHT_ENTRIES_MAX, 100)));
+        assert!(!sends(entries(LIGHT_ENTRIES_MAX + 1, 100)));
+        assert!(!sends(entries(1, LIGHT_BYTES_MAX + 1)));
+    }
+
+    #[test]
+    fn a_member_is_under_load_while_its_last_append_is_long() {
+        let (mailboxes, metrics) = (Mailboxes::new(), Metrics::default());
+        let long = Some(LIGHT_ENTRIES_MAX + 1);
+        for (count, is_loaded) in [(None, false), (long, true), (None, true), (Some(1), false)] {
+            let mut out = Outputs::default();
+            out.appends.extend(count.map(|count| LogAppend {
+                position: None,
+                hard_state: HardState::default(),
+                entries: entries(count, 0),
+            }));
+            pass_on(out, &mailboxes, &metrics);
+            assert_eq!(mailboxes.late_wake.is_loaded(), is_loaded);
+        }
     }
 }
