@@ -54,6 +54,7 @@ mod tests {
         }
         assert_eq!(take(&mut &[0x80, 0x00][..]), None, "not the shortest form");
         assert_eq!(take(&mut &[0x81, 0x80, 0x00][..]), None, "nor is this");
+        assert_eq!(take(&mut &[0xff; 10][..]), None, "more than 64 bits");
         for last in [0x02, 0xff] {
             let long = [[0xff; 9].as_slice(), &[last, 0x01]].concat();
             assert_eq!(take(&mut &long[..]), None, "more than 64 bits");

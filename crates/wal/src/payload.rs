@@ -8,6 +8,7 @@ use crate::frame::{Kind, Record, put_varint, read_varint};
 use bytes::{BufMut, Bytes};
 use tenet_base::{ClusterId, Index, MemberId, Term};
 use tenet_proto::prost::Message as _;
+use tenet_proto::prost::encoding::encoded_len_varint;
 use tenet_proto::raftpb::{ConfState, Entry, HardState};
 
 /// The member and cluster that a log belongs to; equal in every segment.
@@ -121,7 +122,7 @@ pub(crate) fn encode_entry_head(entry: &Entry) -> Short {
 
 /// The length of [`encode_entry_head`], without encoding it.
 pub(crate) fn entry_head_len(entry: &Entry) -> usize {
-    let field = |value: u64| 2 + value.max(1).ilog2() as usize / 7;
+    let field = |value: u64| 1 + encoded_len_varint(value);
     let data = match entry.data.len() {
         0 => 0,
         len => field(len as u64),
