@@ -4,17 +4,8 @@ use super::inner::Sep;
 use super::leaf_keys::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
-    Node, Tree,
+    Node, Tree, filled,
 };
-
-/// How full nodes are built. Some space is left, or the first writes would split every node.
-const fn filled(max: usize) -> usize {
-    max - max / 8
-}
-
-/// Entries that a leaf has memory for beyond its own. So it is not moved for the first of the records
-/// behind the index, and the next ones are overwrites in place.
-const SPARE_ENTRIES: usize = 1;
 
 /// Builds an index from entries in order of (key ascending, revision descending).
 #[derive(Debug, Default)]
@@ -34,7 +25,7 @@ impl Builder {
     /// Adds the next entry. `same` says whether the one before has the same key.
     #[inline]
     pub(crate) fn push(&mut self, key: &[u8], same: bool, entry: Entry) {
-        let full = self.entries.len() + SPARE_ENTRIES >= filled(LEAF_ENTRIES_MAX)
+        let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
             || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
         let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
         if !self.entries.is_empty() && ((full && !same) || overfull) {
@@ -58,8 +49,7 @@ impl Builder {
         let count = self.key_starts.len();
         self.key_starts.push(self.key_bytes.len());
         let key = |at| KeyRef::of(&self.key_bytes[self.key_starts[at]..self.key_starts[at + 1]]);
-        let mut entries = Vec::with_capacity(self.entries.len() + SPARE_ENTRIES);
-        entries.append(&mut self.entries);
+        let entries = self.entries.drain(..).collect();
         let leaf = Leaf::of(Keys::build(count, key), entries, self.continues);
         self.leaves
             .push((self.sep.take(), Child::new(Node::Leaf(leaf))));

@@ -49,18 +49,13 @@ impl Check {
         upper: Option<SepRef<'_>>,
         root: bool,
     ) -> usize {
+        let overwrites_before = self.shape.overwrites;
         let depth = match &*child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
                 assert!(root || !leaf.entries.is_empty(), "an empty leaf");
                 assert_eq!(leaf.starts, Starts::of(&leaf.entries));
-                let overwrites = leaf.overwrites.up_to(self.newest).count();
-                let has_superseded = child.sum.entries > child.sum.live;
-                assert!(
-                    overwrites == 0 || has_superseded,
-                    "a compaction would skip overwrites"
-                );
-                self.shape.overwrites += overwrites;
+                self.shape.overwrites += leaf.overwrites.up_to(self.newest).count();
                 self.leaf(&leaf.as_of(self.newest), lower, upper);
                 1
             }
@@ -83,6 +78,10 @@ impl Check {
             }
         };
         assert_eq!(child.sum, child.node.summary(), "a wrong summary");
+        assert!(
+            self.shape.overwrites == overwrites_before || child.overwritten.is_set(),
+            "a compaction would skip overwrites"
+        );
         depth
     }
 

@@ -9,7 +9,7 @@
 use super::leaf_keys::Keys;
 use super::overwrites::{Overwrite, Overwrites};
 use super::starts::Starts;
-use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary};
+use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::borrow::Cow;
 use std::ops::Range;
 use tenet_store::Rev;
@@ -240,22 +240,22 @@ impl Leaf {
         Leaf::of(keys, renumbered.collect(), continues)
     }
 
-    /// Where to split. If the new entry belongs to the last key and is its only one, before it, so
-    /// that keys in ascending order fill the leaves instead of halving them. Otherwise at the
-    /// border between two keys that is nearest to the middle. If there is only one key, after its
-    /// head, for the same reason: new entries of a key are inserted at its front.
+    /// Where to split: at the border between two keys that is nearest to the middle. If the new entry
+    /// belongs to the last key and is its only one, nearer to the end, so that keys in ascending order
+    /// nearly fill the leaves instead of halving them. If there is only one key, after its head, for
+    /// the same reason: new entries of a key are inserted at its front.
     fn split_point(&self, key: &[u8]) -> usize {
         let len = self.entries.len();
         let last = self.entries[len - 1].key;
         let came_last = self.keys.find(key) == Ok(last as usize);
-        if came_last && self.entries[len - 2].key != last {
-            return len - 1;
-        }
+        let wanted = match came_last && self.entries[len - 2].key != last {
+            true => filled(LEAF_ENTRIES_MAX),
+            false => len / 2,
+        };
         let border = |at: &usize| self.entries[at - 1].key != self.entries[*at].key;
-        let middle = len / 2;
         (1..len)
             .filter(border)
-            .min_by_key(|at| at.abs_diff(middle))
+            .min_by_key(|at| at.abs_diff(wanted))
             .unwrap_or(1)
     }
 

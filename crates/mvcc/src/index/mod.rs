@@ -13,8 +13,8 @@
 //! Invariants (all verified by the `check` module in tests): entries are strictly ordered; the
 //! older entries of a key are removed before its newer ones, so a leaf that continues the history
 //! of a key always follows one that ends with it; the head of a key is in the leaf where its next
-//! entry will go. Summaries do not count overwrites that were added in place, and only a leaf with
-//! a superseded entry has some, so a summary still shows whether there is anything to compact.
+//! entry will go. Summaries do not count overwrites that were added in place. In the writer's tree,
+//! each subtree with some is flagged, so that a compaction finds them.
 //!
 //! The index knows no values, only revisions.
 
@@ -39,6 +39,7 @@ pub(crate) use build::Builder;
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
+use overwrites::Flag;
 pub use prefetch::PREFETCH_KEYS_MAX;
 pub(crate) use prefetch::{Path, Paths};
 pub(crate) use prune::PruneAt;
@@ -56,6 +57,12 @@ const LEAF_ENTRIES_MAX: usize = if cfg!(test) { 8 } else { 64 };
 const LEAF_KEY_BYTES_MAX: usize = if cfg!(test) { 256 } else { 8 * 1024 };
 /// Maximum children of an inner node. Copying a node touches the reference count of each child.
 const INNER_CHILDREN_MAX: usize = if cfg!(test) { 5 } else { 16 };
+
+/// How full nodes are made of keys in order. Some space is left, or the first writes would split every
+/// node.
+const fn filled(max: usize) -> usize {
+    max - max / 8
+}
 
 /// One revision of a key. A tombstone has no create revision and no version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,11 +116,6 @@ struct Summary {
 }
 
 impl Summary {
-    /// Whether it has an entry that is not the head of a live key.
-    fn has_superseded(&self) -> bool {
-        self.entries != self.live
-    }
-
     fn add_entry(&mut self, entry: &Entry, head: bool) {
         self.entries += 1;
         self.live += u64::from(head && !entry.tombstone);
@@ -145,6 +147,13 @@ impl Node {
             Node::Inner(inner) => inner.summary(),
         }
     }
+
+    fn is_overwritten(&self) -> bool {
+        match self {
+            Node::Leaf(leaf) => leaf.overwrites.count() > 0,
+            Node::Inner(inner) => inner.children.iter().any(|one| one.overwritten.is_set()),
+        }
+    }
 }
 
 /// A subtree, as stored in its parent.
@@ -152,14 +161,36 @@ impl Node {
 struct Child {
     node: Arc<Node>,
     sum: Summary,
+    /// Whether overwrites were added in place. It may stay set after they have become entries.
+    overwritten: Flag,
 }
 
 impl Child {
     fn new(node: Node) -> Self {
         Child {
             sum: node.summary(),
+            overwritten: Flag::new(node.is_overwritten()),
             node: Arc::new(node),
         }
+    }
+
+    /// Updates what the parent knows, after the node was split.
+    fn summarize(&mut self) {
+        self.sum = self.node.summary();
+        self.overwritten = Flag::new(self.node.is_overwritten());
+    }
+
+    /// Whether it has an entry or an overwrite that is not the head of a live key, for the writer.
+    fn has_superseded(&self) -> bool {
+        self.sum.entries != self.sum.live || self.overwritten.is_set()
+    }
+
+    /// The subtrees that hold the head of `key`, from this one down to the leaf.
+    fn path_to_head(&self, key: &[u8]) -> impl Iterator<Item = &Child> {
+        std::iter::successors(Some(self), |child| match &*child.node {
+            Node::Leaf(_) => None,
+            Node::Inner(inner) => Some(&inner.children[inner.child_of_head(key)]),
+        })
     }
 }
 
@@ -274,8 +305,7 @@ impl Tree {
     /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
     /// `guess` saves a search if it is right.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Entry {
-        let place = self.place_for_overwrite(key, guess);
-        if let Some(entry) = place.and_then(|(leaf, number)| leaf.overwrite(number, rev)) {
+        if let Some(entry) = self.overwrite(key, rev, guess) {
             (self.newest, self.entries) = (rev, self.entries + 1);
             return entry;
         }
@@ -285,26 +315,34 @@ impl Tree {
         })
     }
 
-    /// The leaf with the head of `key` and its number there, if the leaf may be written in place.
-    /// `None` is always safe: the leaf is copied then.
-    fn place_for_overwrite(&self, key: &[u8], guess: Option<Path>) -> Option<(&Leaf, usize)> {
+    /// Writes a live key in place. `None` is always safe: its leaf is copied then.
+    fn overwrite(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
+        let (child, leaf, number) = self.place_of_head(key, guess)?;
+        let entry = leaf.overwrite(number, rev)?;
+        if !child.overwritten.is_set() {
+            let path = self.root.path_to_head(key);
+            path.for_each(|child| child.overwritten.set());
+        }
+        Some(entry)
+    }
+
+    /// The leaf with the head of `key`, also as its parent has it, and the number of the key there.
+    /// `None` if the key is not there, or was not when `guess` was made.
+    fn place_of_head(&self, key: &[u8], guess: Option<Path>) -> Option<(&Child, &Leaf, usize)> {
         if let Some(path) = guess {
             let number = path.key?.into();
             if let Some(child) = path.follow(&self.root)
                 && let Node::Leaf(leaf) = &*child.node
                 && leaf.has_head(number, key)
             {
-                return child.sum.has_superseded().then_some((leaf, number));
+                return Some((child, leaf, number));
             }
         }
-        let mut child = &self.root;
-        while child.sum.has_superseded() {
-            match &*child.node {
-                Node::Leaf(leaf) => return Some((leaf, leaf.keys.find(key).ok()?)),
-                Node::Inner(inner) => child = &inner.children[inner.child_of_head(key)],
-            }
+        let child = self.root.path_to_head(key).last()?;
+        match &*child.node {
+            Node::Leaf(leaf) => Some((child, leaf, leaf.keys.find(key).ok()?)),
+            Node::Inner(_) => None,
         }
-        None
     }
 
     /// Writes a tombstone for `key`, which must be alive.
@@ -351,7 +389,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
                 let left_end = leaf.key_of(leaf.entries.len() - 1);
                 let sep = Sep::between(left_end, right.key_of(0), right.entries[0].rev());
                 let split = Some((sep, Child::new(Node::Leaf(right))));
-                child.sum = leaf.summary();
+                child.summarize();
                 return Written { entry, split };
             }
             child.sum.live -= u64::from(was_live);
@@ -375,7 +413,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
                 let (sep, right) = inner.split(at + 1);
                 (sep, Child::new(Node::Inner(right)))
             });
-            child.sum = inner.summary();
+            child.summarize();
             Written { entry, split }
         }
     }

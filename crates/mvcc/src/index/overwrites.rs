@@ -9,7 +9,7 @@
 //! its own newest revision. These were written before it was shared, so no ordering of memory is needed;
 //! later ones are ignored, whether they are visible yet or not.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tenet_base::cache_lines::lines;
 use tenet_store::Rev;
 
@@ -76,6 +76,34 @@ impl Overwrites {
         };
         free.store(word, Ordering::Relaxed);
         true
+    }
+}
+
+/// A flag that the writer sets in a node that readers share. They never look at it.
+#[derive(Debug)]
+pub(super) struct Flag(AtomicBool);
+
+impl Flag {
+    pub(super) fn new(is_set: bool) -> Flag {
+        Flag(AtomicBool::new(is_set))
+    }
+
+    #[inline]
+    pub(super) fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Writes only if it has to, since a write takes the cache line from the readers.
+    pub(super) fn set(&self) {
+        if !self.is_set() {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Clone for Flag {
+    fn clone(&self) -> Flag {
+        Flag::new(self.is_set())
     }
 }
 

@@ -13,7 +13,6 @@ use super::inner::{Sep, SepRef};
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf, Node, Tree,
 };
-use std::sync::Arc;
 use tenet_store::Rev;
 
 /// Where to continue pruning.
@@ -123,7 +122,7 @@ impl Prune {
         from: Option<(&[u8], Rev)>,
         upper: Option<SepRef<'_>>,
     ) -> Change {
-        if child.sum.entries == child.sum.live {
+        if !child.has_superseded() {
             let last = match &*child.node {
                 Node::Leaf(leaf) => leaf.entries.last(),
                 Node::Inner(inner) => inner.last_leaf().entries.last(),
@@ -325,8 +324,5 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
         }
         _ => unreachable!("all leaves of the index are at one depth"),
     };
-    Some(Child {
-        sum: node.summary(),
-        node: Arc::new(node),
-    })
+    Some(Child::new(node))
 }

@@ -3,7 +3,7 @@
 use super::check::{Shape, check, totals};
 use super::{
     Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path, Position,
-    PruneAt, Tree,
+    PruneAt, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -287,7 +287,6 @@ fn long_histories_and_many_deletes_agree_with_the_map() {
 fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
     let mut tree = Tree::default();
     tree.put(b"key", Rev::new(2, 0), None);
-    tree.put(b"key", Rev::new(3, 0), None);
     let earlier = tree.share();
     tree.put(b"key", Rev::new(4, 0), None);
     assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
@@ -296,7 +295,7 @@ fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
         (1, 0)
     );
     let head = |tree: &Tree| tree.head(b"key").map(|head| (head.main, head.version));
-    assert_eq!((head(&tree), head(&earlier)), (Some((4, 3)), Some((3, 2))));
+    assert_eq!((head(&tree), head(&earlier)), (Some((4, 2)), Some((2, 1))));
 }
 
 #[test]
@@ -311,12 +310,33 @@ fn keys_in_order_fill_leaves() {
         );
     }
     let shape = check(&tree);
-    let full = count as usize / LEAF_ENTRIES_MAX;
+    let full = count as usize / filled(LEAF_ENTRIES_MAX);
     assert!(shape.leaves <= full + 1, "{shape:?}");
     assert!(
         shape.inners <= 2 * full / INNER_CHILDREN_MAX + shape.depth,
         "{shape:?}"
     );
+}
+
+#[test]
+fn a_compaction_examines_only_the_leaves_that_were_overwritten_since_the_last() {
+    let (mut tree, mut main) = (Tree::default(), 1);
+    let mut put = |tree: &mut Tree, number: i64| {
+        main += 1;
+        tree.put(format!("{number:04}").as_bytes(), Rev::new(main, 0), None);
+    };
+    (0..1_000).for_each(|number| put(&mut tree, number));
+    for number in [500, 500, 17] {
+        let (earlier, old) = (tree.share(), format!("{number:04}"));
+        let old = tree.head(old.as_bytes()).unwrap().rev();
+        put(&mut tree, number);
+        assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+        let looked_max = check(&tree).depth * INNER_CHILDREN_MAX + LEAF_ENTRIES_MAX;
+        let pruned = tree.prune(i64::MAX, PruneAt::default(), usize::MAX);
+        assert_eq!(pruned.dropped, [old]);
+        assert!(pruned.looked <= looked_max, "{pruned:?}");
+        assert!(!tree.root.has_superseded());
+    }
 }
 
 #[test]
