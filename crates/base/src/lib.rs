@@ -18,6 +18,7 @@ pub mod key_head;
 pub mod limits;
 pub mod memory_disk;
 pub mod memory_drafts;
+pub mod search;
 pub mod varint;
 pub mod world;
 

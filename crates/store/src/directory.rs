@@ -1,11 +1,12 @@
 //! The directory of a segment: its records and where each one ends.
 //!
 //! It takes 8 bytes per record if every revision from the first to the last has exactly one, as
-//! single puts do, and 16 otherwise. Main revisions are kept as the distance from the segment's
-//! first, so a segment spans at most 2^32 of them.
+//! single puts do, 12 once a rewrite has left some out, and 16 with sub-revisions. Main revisions are
+//! kept as the distance from the segment's first, so a segment spans at most 2^32 of them.
 
 use crate::Rev;
 use std::ops::Range;
+use tenet_base::search::partition_point;
 
 /// Bytes counted for each record in addition to its own.
 pub(crate) const SLOT_BYTES: usize = 16;
@@ -21,11 +22,45 @@ struct End {
     crc: u32,
 }
 
-/// The revision of a record, relative to the segment's first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Distance {
-    main: u32,
-    sub: u32,
+/// The revisions of the records of a segment. A list stays empty as long as it would say nothing.
+#[derive(Clone, Debug, Default)]
+struct Revs {
+    /// The distances from the first main revision; empty if that of record n is n.
+    distances: Vec<u32>,
+    /// Empty if all are zero.
+    subs: Vec<u32>,
+}
+
+impl Revs {
+    #[inline]
+    fn distance(&self, at: usize) -> u32 {
+        self.distances.get(at).copied().unwrap_or(at as u32)
+    }
+
+    #[inline]
+    fn get(&self, first: Rev, at: usize) -> Rev {
+        let sub = self.subs.get(at).copied().unwrap_or(0);
+        Rev::new(first.main + i64::from(self.distance(at)), sub)
+    }
+
+    /// Adds that of record `at`, which is the next.
+    #[inline]
+    fn push(&mut self, at: usize, distance: u32, sub: u32) {
+        push_unusual(&mut self.distances, at, distance, |at| at as u32);
+        push_unusual(&mut self.subs, at, sub, |_| 0);
+    }
+}
+
+/// Adds number `at` to a list that is empty while all its numbers are the usual ones.
+#[inline]
+fn push_unusual(list: &mut Vec<u32>, at: usize, number: u32, usual: impl Fn(usize) -> u32) {
+    if list.is_empty() {
+        if number == usual(at) {
+            return;
+        }
+        list.extend((0..at).map(usual));
+    }
+    list.push(number);
 }
 
 /// The directory of a finished segment.
@@ -36,8 +71,7 @@ pub(crate) struct Directory {
     /// so that a search need not read the last slot.
     span: u64,
     ends: Box<[End]>,
-    /// Empty if record n is n main revisions after the first.
-    distances: Box<[Distance]>,
+    revs: Revs,
 }
 
 impl End {
@@ -80,10 +114,7 @@ impl Directory {
 
     #[inline]
     pub(crate) fn rev(&self, at: usize) -> Rev {
-        match self.distances.get(at) {
-            Some(distance) => distance.from(self.first.main),
-            None => Rev::new(self.first.main + at as i64, 0),
-        }
+        self.revs.get(self.first, at)
     }
 
     #[inline]
@@ -100,7 +131,7 @@ impl Directory {
     /// The position of the record at `rev`.
     #[inline]
     pub(crate) fn find(&self, rev: Rev) -> Option<usize> {
-        let at = match self.distances.is_empty() {
+        let at = match self.revs.distances.is_empty() {
             true => usize::try_from(rev.main.checked_sub(self.first.main)?).ok()?,
             false => self.lower_bound(rev),
         };
@@ -153,21 +184,7 @@ impl Directory {
                 step *= 2;
             };
         }
-        while low < high {
-            let middle = usize::midpoint(low, high);
-            if before(middle) {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
-        }
-        low
-    }
-}
-
-impl Distance {
-    fn from(self, first_main: i64) -> Rev {
-        Rev::new(first_main + i64::from(self.main), self.sub)
+        partition_point(low..high, before)
     }
 }
 
@@ -176,8 +193,7 @@ impl Distance {
 pub(crate) struct DirectoryBuilder {
     first: Option<Rev>,
     ends: Vec<End>,
-    /// Empty as long as that of the [`Directory`] would be.
-    distances: Vec<Distance>,
+    revs: Revs,
 }
 
 impl DirectoryBuilder {
@@ -231,36 +247,18 @@ impl DirectoryBuilder {
             );
         };
         let tombstone = if tombstone { TOMBSTONE } else { 0 };
-        if !self.distances.is_empty() || (main as usize, rev.sub) != (self.ends.len(), 0) {
-            self.push_distance(Distance { main, sub: rev.sub });
-        }
+        self.revs.push(self.ends.len(), main, rev.sub);
         self.ends.push(End {
             end: end as u32 | tombstone,
             crc,
         });
     }
 
-    #[inline(never)]
-    fn push_distance(&mut self, distance: Distance) {
-        if self.distances.is_empty() {
-            self.distances.reserve(self.ends.capacity());
-            let dense = (0..self.ends.len() as u32).map(|main| Distance { main, sub: 0 });
-            self.distances.extend(dense);
-        }
-        self.distances.push(distance);
-    }
-
     /// The position of the record at `rev`.
     pub(crate) fn find(&self, rev: Rev) -> Option<usize> {
-        let first = self.first?;
-        if self.distances.is_empty() {
-            let at = usize::try_from(rev.main.checked_sub(first.main)?).ok()?;
-            return (at < self.len() && rev.sub == 0).then_some(at);
-        }
-        let found = self
-            .distances
-            .binary_search_by_key(&rev, |distance| distance.from(first.main));
-        found.ok()
+        let first = self.first.filter(|first| *first <= rev)?;
+        let at = partition_point(0..self.len(), |at| self.revs.get(first, at) < rev);
+        (at < self.len() && self.revs.get(first, at) == rev).then_some(at)
     }
 
     /// The range of record `at` in the segment's data.
@@ -272,15 +270,15 @@ impl DirectoryBuilder {
     /// same buffers. `None` if it has no records.
     pub(crate) fn cut(&mut self) -> Option<Directory> {
         let first = self.first.take()?;
-        let last = self.distances.last();
         let directory = Directory {
             first,
-            span: last.map_or(self.ends.len() as u64, |last| u64::from(last.main) + 1),
+            span: u64::from(self.revs.distance(self.len() - 1)) + 1,
             ends: self.ends.as_slice().into(),
-            distances: self.distances.as_slice().into(),
+            revs: self.revs.clone(),
         };
         self.ends.clear();
-        self.distances.clear();
+        self.revs.distances.clear();
+        self.revs.subs.clear();
         Some(directory)
     }
 }
@@ -332,6 +330,26 @@ mod tests {
             }
             assert_eq!(directory.lower_bound(Rev::MAX), revs.len());
             assert_eq!(directory.lower_bound(Rev::MIN), 0);
+        }
+    }
+
+    /// The last case begins within a transaction.
+    #[test]
+    fn only_the_parts_of_revisions_that_do_not_follow_from_positions_are_kept() {
+        let mut builder = DirectoryBuilder::default();
+        for (revs, kept) in [
+            ([(5, 0), (6, 0), (6, 1)], (3, 3)),
+            ([(5, 0), (6, 0), (7, 0)], (0, 0)),
+            ([(5, 0), (6, 0), (9, 0)], (3, 0)),
+            ([(5, 2), (6, 0), (7, 0)], (0, 3)),
+        ] {
+            let revs = revs.map(|(main, sub)| Rev::new(main, sub));
+            revs.iter().for_each(|rev| builder.push(*rev, false, 0, 0));
+            let directory = builder.cut().expect("records");
+            assert_eq!(revs.map(|rev| directory.find(rev)), [0, 1, 2].map(Some));
+            assert_eq!(directory.find(Rev::new(5, 1)), None);
+            let Revs { distances, subs } = directory.revs;
+            assert_eq!((distances.len(), subs.len()), kept);
         }
     }
 }
