@@ -1,10 +1,11 @@
 //! Builds an index from entries in order, for recovery.
 
+use super::entries::Entries;
 use super::inner::Sep;
 use super::leaf_keys::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
-    Node, Tree, filled,
+    Node, Summary, Tree, filled,
 };
 
 /// Builds an index from entries in order of (key ascending, revision descending).
@@ -49,10 +50,11 @@ impl Builder {
         let count = self.key_starts.len();
         self.key_starts.push(self.key_bytes.len());
         let key = |at| KeyRef::of(&self.key_bytes[self.key_starts[at]..self.key_starts[at + 1]]);
-        let entries = self.entries.drain(..).collect();
+        let entries = Entries::of(&self.entries);
+        let sum = Summary::of(self.entries.drain(..), self.continues);
         let leaf = Leaf::of(Keys::build(count, key), entries, self.continues);
         self.leaves
-            .push((self.sep.take(), Child::new(Node::Leaf(leaf))));
+            .push((self.sep.take(), Child::with_summary(sum, Node::Leaf(leaf))));
         self.key_starts.clear();
         self.key_bytes.clear();
     }

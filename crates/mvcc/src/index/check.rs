@@ -53,8 +53,8 @@ impl Check {
         let depth = match &*child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
-                assert!(root || !leaf.entries.is_empty(), "an empty leaf");
-                assert_eq!(leaf.starts, Starts::of(&leaf.entries));
+                assert!(root || leaf.entries.len() > 0, "an empty leaf");
+                assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
                 self.shape.overwrites += leaf.overwrites.up_to(self.newest).count();
                 self.leaf(&leaf.as_of(self.newest), lower, upper);
                 1
@@ -87,13 +87,14 @@ impl Check {
 
     fn leaf(&mut self, leaf: &Leaf, lower: Option<SepRef<'_>>, upper: Option<SepRef<'_>>) {
         assert!(leaf.entries.len() <= LEAF_ENTRIES_MAX);
+        assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
         self.entries += leaf.entries.len() as u64;
         let used: Vec<u16> = leaf.entries.iter().map(|entry| entry.key).collect();
         assert!(used.is_sorted(), "keys out of order");
         let mut distinct = used.clone();
         distinct.dedup();
         assert_eq!(distinct.len(), leaf.keys.len(), "a key without entry");
-        let continues = match (&self.last, leaf.entries.first()) {
+        let continues = match (&self.last, leaf.entries.iter().next()) {
             (Some((last, _)), Some(_)) => leaf.key_of(0).cmp_bytes(last).is_eq(),
             _ => false,
         };

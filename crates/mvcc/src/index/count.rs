@@ -72,7 +72,7 @@ impl Count<'_> {
                 Node::Leaf(leaf) => leaf,
                 Node::Inner(inner) => inner.first_leaf(),
             };
-            let alive = leaf.continues && !leaf.entries[0].tombstone;
+            let alive = leaf.continues && !leaf.entries.at(0).tombstone;
             self.live += u64::from(alive);
         }
         self.settled = true;
@@ -97,7 +97,7 @@ impl Count<'_> {
         let end = self.to.map_or(leaf.keys.len(), find);
         let mut settled = first == 0 && leaf.continues && self.settled;
         let mut key = first;
-        for entry in &leaf.entries[leaf.start_of(first)..leaf.start_of(end)] {
+        for entry in leaf.entries.range(leaf.start_of(first)..leaf.start_of(end)) {
             if entry.key as usize != key {
                 key = entry.key as usize;
                 settled = false;

@@ -11,6 +11,7 @@ use std::hint::black_box;
 use std::sync::Arc;
 use tenet_base::cache_lines::lines;
 use tenet_base::key_head::{HEAD_BYTES, head};
+use tenet_base::search::partition_point;
 use tenet_store::Rev;
 
 /// A separator outside a node.
@@ -115,6 +116,14 @@ pub(super) struct Seps {
     items: Arc<[(u32, Rev)]>,
     /// The length of the prefix common to all separators.
     common: usize,
+    /// Its [`last_bytes`].
+    common_end: u64,
+}
+
+/// The last bytes of a prefix, as a number.
+#[inline]
+fn last_bytes(prefix: &[u8]) -> u64 {
+    head(&prefix[prefix.len().saturating_sub(HEAD_BYTES)..])
 }
 
 impl Seps {
@@ -151,6 +160,7 @@ impl Seps {
         }
         Seps {
             heads,
+            common_end: last_bytes(&bytes[..common]),
             bytes: bytes.into(),
             items: items.into(),
             common,
@@ -160,12 +170,19 @@ impl Seps {
     /// Loads the heads into the cache. The result has no meaning.
     pub(super) fn load_heads(&self) -> usize {
         let heads = lines(&self.heads).chain(self.heads.last());
-        heads.fold(self.common, |sum, head| sum ^ head.0 as usize)
+        heads.fold(self.common ^ self.common_end as usize, |sum, head| {
+            sum ^ head.0 as usize
+        })
     }
 
-    /// Loads the start of the common prefix into the cache. The result has no meaning.
-    pub(super) fn load_prefix(&self) -> usize {
-        self.bytes.first().copied().unwrap_or_default().into()
+    /// Nearly always the rank of the head of `key`. A key that has the end of the common prefix is taken
+    /// to have all of it, which saves the cache miss for its bytes.
+    #[inline]
+    pub(super) fn guess_rank(&self, key: &[u8]) -> usize {
+        match key.get(..self.common).map(last_bytes) == Some(self.common_end) {
+            true => self.rank_behind_prefix(key, Rev::MAX),
+            false => self.rank(key, Rev::MAX),
+        }
     }
 
     /// The number of separators at or before the position.
@@ -174,22 +191,19 @@ impl Seps {
         if !key.starts_with(common) {
             return if key < common { 0 } else { self.len() };
         }
+        self.rank_behind_prefix(key, rev)
+    }
+
+    #[inline]
+    fn rank_behind_prefix(&self, key: &[u8], rev: Rev) -> usize {
         let wanted = Head::new(key, self.common, rev);
-        let mut high = self.heads.partition_point(|&head| head <= wanted);
+        let high = self.heads.partition_point(|&head| head <= wanted);
         if wanted.is_exact() || self.heads[..high].last() != Some(&wanted) {
             return high;
         }
-        let mut low = self.heads[..high].partition_point(|&head| head < wanted);
-        while low < high {
-            let middle = usize::midpoint(low, high);
-            let sep = self.get(middle).expect("in range");
-            if sep.is_at_or_before(key, rev) {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
-        }
-        low
+        let low = self.heads[..high].partition_point(|&head| head < wanted);
+        let sep = |at| self.get(at).expect("in range");
+        partition_point(low..high, |at| sep(at).is_at_or_before(key, rev))
     }
 }
 
@@ -354,6 +368,29 @@ mod tests {
                     "{key:?} {rev} {seps:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn a_guess_is_wrong_only_for_a_key_that_differs_early_in_the_prefix() {
+        let seps = ["/b/replicas-3", "/b/replicas-6"].map(|key| SepRef {
+            key: key.as_bytes(),
+            rev: Rev::MAX,
+        });
+        let seps = Seps::build(seps.into_iter());
+        for (key, rank, guess) in [
+            ("/b", 0, 0),
+            ("/b/replicas-2", 0, 0),
+            ("/b/replicas-4", 1, 1),
+            ("/b/replicas-6", 2, 2),
+            ("/b/services-4", 2, 2),
+            ("/c/replicas-4", 2, 1),
+        ] {
+            let key = key.as_bytes();
+            assert_eq!(
+                (seps.rank(key, Rev::MAX), seps.guess_rank(key)),
+                (rank, guess)
+            );
         }
     }
 }

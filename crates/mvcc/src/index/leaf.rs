@@ -6,22 +6,21 @@
 //! Its newest overwrites are not among its entries. Invariant: both together are at most
 //! [`LEAF_ENTRIES_MAX`].
 
+use super::entries::Entries;
 use super::leaf_keys::Keys;
 use super::overwrites::{Overwrite, Overwrites};
 use super::starts::Starts;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::borrow::Cow;
 use std::ops::Range;
+use tenet_base::search::partition_point;
 use tenet_store::Rev;
-
-/// How much a full vector grows. It is little, since leaves live long and unused capacity adds up.
-const GROWTH: usize = 8;
 
 /// A leaf.
 #[derive(Debug)]
 pub(super) struct Leaf {
     pub(super) keys: Keys,
-    pub(super) entries: Vec<Entry>,
+    pub(super) entries: Entries,
     pub(super) starts: Starts,
     /// Whether the previous leaf ends with newer entries of the first key, so that its head is not
     /// here.
@@ -38,13 +37,7 @@ impl Clone for Leaf {
 
 impl Leaf {
     pub(super) fn new() -> Self {
-        Leaf {
-            keys: Keys::default(),
-            entries: Vec::new(),
-            starts: Starts::default(),
-            continues: false,
-            overwrites: Overwrites::default(),
-        }
+        Leaf::of(Keys::default(), Entries::of(&[]), false)
     }
 
     /// Builds a leaf of `entries`, whose key numbers refer to `keys`, in exactly the memory that it
@@ -63,14 +56,15 @@ impl Leaf {
                 ..*entry
             });
         }
-        Leaf::of(Keys::build(used.len(), |at| used[at]), packed, continues)
+        let keys = Keys::build(used.len(), |at| used[at]);
+        Leaf::of(keys, Entries::of(&packed), continues)
     }
 
     /// Builds a leaf of `entries`, whose key numbers refer to `keys`. Each key must have an entry.
-    pub(super) fn of(keys: Keys, entries: Vec<Entry>, continues: bool) -> Self {
+    pub(super) fn of(keys: Keys, entries: Entries, continues: bool) -> Self {
         Leaf {
             keys,
-            starts: Starts::of(&entries),
+            starts: Starts::of(entries.keys()),
             entries,
             continues,
             overwrites: Overwrites::default(),
@@ -103,21 +97,21 @@ impl Leaf {
     fn merged(&self, newest: Rev) -> Leaf {
         let mut later = Vec::from_iter(self.overwrites.up_to(newest));
         later.sort_unstable_by_key(|one| (one.key, std::cmp::Reverse(one.rev)));
-        let mut entries = Vec::with_capacity(self.entries.len() + later.len() + 1);
-        let mut copied = 0;
+        let mut added = Vec::with_capacity(later.len());
         for of_key in later.chunk_by(|one, next| one.key == next.key) {
             let start = self.start_of(of_key[0].key.into());
-            entries.extend_from_slice(&self.entries[copied..start]);
-            copied = start;
+            let head = self.entries.at(start);
             let numbered = of_key.iter().zip((1..=of_key.len()).rev());
-            entries
-                .extend(numbered.map(|(one, nth)| self.entries[start].overwritten(one.rev, nth)));
+            added.extend(numbered.map(|(one, nth)| (start, head.overwritten(one.rev, nth))));
         }
-        entries.extend_from_slice(&self.entries[copied..]);
+        let mut starts = self.starts;
+        for (at, _) in added.iter().rev() {
+            starts.insert(*at, false);
+        }
         Leaf {
             keys: self.keys.clone(),
-            starts: Starts::of(&entries),
-            entries,
+            starts,
+            entries: self.entries.with(&added),
             continues: self.continues,
             overwrites: Overwrites::default(),
         }
@@ -126,16 +120,19 @@ impl Leaf {
     /// The newest entry of key number `key` up to revision `wanted`. Only overwrites up to revision
     /// `visible` count.
     pub(super) fn find(&self, key: usize, wanted: Rev, visible: Rev) -> Option<Entry> {
-        let history = &self.entries[self.start_of(key)..];
-        let head = &history[0];
+        let head = self.entries.at(self.start_of(key));
         if head.rev() > wanted {
-            let is_own = |entry: &Entry| usize::from(entry.key) == key;
-            let older = history.partition_point(|entry| is_own(entry) && entry.rev() > wanted);
-            return history.get(older).copied().filter(is_own);
+            return self.entries.range(self.history_up_to(key, wanted)).next();
         }
         let later = self.overwrites.up_to(visible);
         let last = later.filter(|one| one.key == head.key).zip(1..).last();
-        Some(last.map_or(*head, |(one, nth)| head.overwritten(one.rev, nth)))
+        Some(last.map_or(head, |(one, nth)| head.overwritten(one.rev, nth)))
+    }
+
+    /// The positions of the entries of key number `key` up to revision `newest`.
+    fn history_up_to(&self, key: usize, newest: Rev) -> Range<usize> {
+        let (start, end) = (self.start_of(key), self.start_of(key + 1));
+        partition_point(start..end, |at| self.entries.at(at).rev() > newest)..end
     }
 
     /// Whether key number `number` is `key`, and its head is here.
@@ -147,7 +144,7 @@ impl Leaf {
     /// Writes key number `key` in place, and returns the new entry. `None` if the key is not alive, or
     /// there is no space. The leaf must have the head of the key.
     pub(super) fn overwrite(&self, key: usize, rev: Rev) -> Option<Entry> {
-        let head = &self.entries[self.start_of(key)];
+        let head = self.entries.at(self.start_of(key));
         let (mut all, mut own) = (0, 0);
         for one in self.overwrites.up_to(Rev::MAX) {
             all += 1;
@@ -160,13 +157,13 @@ impl Leaf {
     }
 
     pub(super) fn key_of(&self, at: usize) -> KeyRef<'_> {
-        self.keys.get(self.entries[at].key as usize)
+        self.keys.get(self.entries.key(at) as usize)
     }
 
     /// The key number of the entry before entry `at`, which may be in the previous leaf.
     pub(super) fn key_number_before(&self, at: usize) -> Option<u16> {
         match at.checked_sub(1) {
-            Some(before) => Some(self.entries[before].key),
+            Some(before) => Some(self.entries.key(before)),
             None => self.continues.then_some(0),
         }
     }
@@ -184,10 +181,7 @@ impl Leaf {
     pub(super) fn lower_bound(&self, key: &[u8], rev: Rev) -> usize {
         match self.keys.find(key) {
             Err(above) => self.start_of(above),
-            Ok(number) => self.entries.partition_point(|entry| {
-                let own = entry.key as usize;
-                own < number || (own == number && entry.rev() > rev)
-            }),
+            Ok(number) => self.history_up_to(number, rev).start,
         }
     }
 
@@ -198,17 +192,11 @@ impl Leaf {
         let start = self.start_of(number);
         if found.is_err() {
             self.keys = self.keys.with(number, key);
-            for entry in &mut self.entries[start..] {
-                entry.key += 1;
-            }
+            self.entries.renumber_keys(start, 1);
         }
-        let before = self.entries.get(start);
-        let entry = make(before.filter(|entry| entry.key as usize == number));
-        if self.entries.len() == self.entries.capacity() {
-            self.entries.reserve_exact(GROWTH);
-        }
+        let entry = make(found.is_ok().then(|| self.entries.at(start)).as_ref());
         let key = number as u16;
-        self.entries.insert(start, Entry { key, ..entry });
+        self.entries.insert(start, &Entry { key, ..entry });
         self.starts.insert(start, found.is_err());
     }
 
@@ -221,23 +209,17 @@ impl Leaf {
     /// the left one.
     pub(super) fn split(&mut self, key: &[u8]) -> Leaf {
         let at = self.split_point(key);
-        let inside = self.entries[at - 1].key == self.entries[at].key;
+        let inside = self.entries.key(at - 1) == self.entries.key(at);
         let right = self.part(at..self.entries.len(), inside);
         *self = self.part(0..at, self.continues);
         right
     }
 
-    /// A leaf of some of the entries, in exactly the memory that it needs.
+    /// A leaf of some of the entries.
     fn part(&self, part: Range<usize>, continues: bool) -> Leaf {
-        let entries = &self.entries[part];
-        let (first, last) = (entries[0].key, entries[entries.len() - 1].key);
-        let key = |at| self.keys.get(usize::from(first) + at);
-        let renumbered = entries.iter().map(|entry| Entry {
-            key: entry.key - first,
-            ..*entry
-        });
-        let keys = Keys::build(usize::from(last - first) + 1, key);
-        Leaf::of(keys, renumbered.collect(), continues)
+        let [first, last] = [part.start, part.end - 1].map(|at| usize::from(self.entries.key(at)));
+        let keys = Keys::build(last - first + 1, |at| self.keys.get(first + at));
+        Leaf::of(keys, self.entries.part(part), continues)
     }
 
     /// Where to split: at the border between two keys that is nearest to the middle. If the new entry
@@ -246,13 +228,13 @@ impl Leaf {
     /// the same reason: new entries of a key are inserted at its front.
     fn split_point(&self, key: &[u8]) -> usize {
         let len = self.entries.len();
-        let last = self.entries[len - 1].key;
+        let last = self.entries.key(len - 1);
         let came_last = self.keys.find(key) == Ok(last as usize);
-        let wanted = match came_last && self.entries[len - 2].key != last {
+        let wanted = match came_last && self.entries.key(len - 2) != last {
             true => filled(LEAF_ENTRIES_MAX),
             false => len / 2,
         };
-        let border = |at: &usize| self.entries[at - 1].key != self.entries[*at].key;
+        let border = |at: &usize| self.entries.key(at - 1) != self.entries.key(*at);
         (1..len)
             .filter(border)
             .min_by_key(|at| at.abs_diff(wanted))
@@ -266,26 +248,19 @@ impl Leaf {
         let mut keys: Vec<KeyRef<'_>> = (0..self.keys.len()).map(|at| self.keys.get(at)).collect();
         let base = (keys.len() - shared) as u16;
         keys.extend((shared..next.keys.len()).map(|at| next.keys.get(at)));
-        let mut entries = own.entries.clone();
+        let mut entries = Vec::from_iter(own.entries.iter());
         entries.extend(next.entries.iter().map(|entry| Entry {
             key: entry.key + base,
-            ..*entry
+            ..entry
         }));
         Leaf::pack(&keys, &entries, self.continues)
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        self.entries.capacity() * size_of::<Entry>() + self.keys.heap_bytes()
+        self.entries.heap_bytes() + self.keys.heap_bytes()
     }
 
     pub(super) fn summary(&self) -> Summary {
-        let mut sum = Summary::default();
-        let mut last = self.key_number_before(0);
-        for entry in &self.entries {
-            let head = last != Some(entry.key);
-            last = Some(entry.key);
-            sum.add_entry(entry, head);
-        }
-        sum
+        Summary::of(self.entries.iter(), self.continues)
     }
 }

@@ -22,6 +22,7 @@ mod build;
 #[cfg(test)]
 pub(crate) mod check;
 mod count;
+mod entries;
 mod inner;
 mod key;
 mod leaf;
@@ -116,6 +117,16 @@ struct Summary {
 }
 
 impl Summary {
+    /// That of a leaf. `continues` says that the head of its first key is in another one.
+    #[inline]
+    fn of(entries: impl Iterator<Item = Entry>, continues: bool) -> Summary {
+        let (mut sum, mut last) = (Summary::default(), continues.then_some(0));
+        for entry in entries {
+            sum.add_entry(&entry, last.replace(entry.key) != Some(entry.key));
+        }
+        sum
+    }
+
     fn add_entry(&mut self, entry: &Entry, head: bool) {
         self.entries += 1;
         self.live += u64::from(head && !entry.tombstone);
@@ -167,8 +178,12 @@ struct Child {
 
 impl Child {
     fn new(node: Node) -> Self {
+        Child::with_summary(node.summary(), node)
+    }
+
+    fn with_summary(sum: Summary, node: Node) -> Self {
         Child {
-            sum: node.summary(),
+            sum,
             overwritten: Flag::new(node.is_overwritten()),
             node: Arc::new(node),
         }
@@ -327,7 +342,7 @@ impl Tree {
     }
 
     /// The leaf with the head of `key`, also as its parent has it, and the number of the key there.
-    /// `None` if the key is not there, or was not when `guess` was made.
+    /// `None` if the key is not there, or `guess` has not found it.
     fn place_of_head(&self, key: &[u8], guess: Option<Path>) -> Option<(&Child, &Leaf, usize)> {
         if let Some(path) = guess {
             let number = path.key?.into();
@@ -387,7 +402,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
             if leaf.is_too_large() {
                 let right = leaf.split(key);
                 let left_end = leaf.key_of(leaf.entries.len() - 1);
-                let sep = Sep::between(left_end, right.key_of(0), right.entries[0].rev());
+                let sep = Sep::between(left_end, right.key_of(0), right.entries.at(0).rev());
                 let split = Some((sep, Child::new(Node::Leaf(right))));
                 child.summarize();
                 return Written { entry, split };

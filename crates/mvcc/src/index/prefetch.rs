@@ -25,7 +25,7 @@ const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
 pub(crate) struct Path {
     /// The child that is taken on each level, that of the root in the lowest bits.
     turns: u64,
-    /// The number of the key in its leaf; `None` if the key was not there.
+    /// The number of the key in its leaf; `None` if the key was not found.
     pub(super) key: Option<u16>,
 }
 
@@ -93,7 +93,7 @@ impl Tree {
         while let Node::Inner(_) = &*children[0].node {
             for ((child, key), path) in children.iter_mut().zip(keys).zip(&mut *paths) {
                 if let Node::Inner(inner) = &*child.node {
-                    let turn = inner.child_of_head(key);
+                    let turn = inner.seps.guess_rank(key);
                     path.turns |= (turn as u64).unbounded_shl(shift);
                     *child = &inner.children[turn];
                 }
@@ -108,30 +108,30 @@ impl Tree {
 /// Loads what a search of each child reads, one pointer further with each pass.
 fn load_nodes(children: &[&Child]) {
     load(children, |child| {
-        child.sum.entries as usize ^ std::ptr::from_ref(&*child.node).addr()
+        usize::from(child.overwritten.is_set()) ^ std::ptr::from_ref(&*child.node).addr()
     });
     load(children, |child| match &*child.node {
         Node::Inner(inner) => inner.children.len() ^ inner.seps.load_heads(),
         Node::Leaf(leaf) => leaf.keys.len() ^ leaf.entries.len() ^ leaf.overwrites.load(),
     });
-    load(children, |child| match &*child.node {
-        Node::Inner(inner) => inner.seps.load_prefix(),
-        Node::Leaf(leaf) => leaf.keys.load(),
-    });
 }
 
 /// Loads the entries that are the heads of the keys, or are where these will be.
 fn load_heads(leaves: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
-    let mut heads = [None; PREFETCH_KEYS_MAX];
+    load(leaves, |child| match &*child.node {
+        Node::Inner(_) => 0,
+        Node::Leaf(leaf) => leaf.keys.load(),
+    });
+    let mut heads = [[&0; 2]; PREFETCH_KEYS_MAX];
     for (at, (child, key)) in leaves.iter().zip(keys).enumerate() {
         if let Node::Leaf(leaf) = &*child.node {
             let found = leaf.keys.find(key);
             paths[at].key = found.ok().map(|number| number as u16);
             let number = found.unwrap_or_else(|above| above);
-            heads[at] = leaf.entries.get(leaf.start_of(number));
+            heads[at] = leaf.entries.edges(leaf.start_of(number));
         }
     }
-    load(&heads, |head| head.map_or(0, |entry| entry.key.into()));
+    load(&heads, |[first, last]| usize::from(first ^ last));
 }
 
 /// Reads from all places in a loop that is so short that the processor has many reads under way.

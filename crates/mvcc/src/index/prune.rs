@@ -124,8 +124,8 @@ impl Prune {
     ) -> Change {
         if !child.has_superseded() {
             let last = match &*child.node {
-                Node::Leaf(leaf) => leaf.entries.last(),
-                Node::Inner(inner) => inner.last_leaf().entries.last(),
+                Node::Leaf(leaf) => leaf.entries.iter().next_back(),
+                Node::Inner(inner) => inner.last_leaf().entries.iter().next_back(),
             };
             self.found = last.is_some_and(|entry| entry.main <= self.at);
             self.looked += 1;
@@ -172,17 +172,18 @@ impl Prune {
         upper: Option<SepRef<'_>>,
     ) -> Change {
         let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
-        let (before, entries) = leaf.entries.split_at(start);
-        self.looked += entries.len();
+        let len = leaf.entries.len();
+        self.looked += len - start;
         let mut current = leaf.key_number_before(start);
-        let mut kept = before.to_vec();
-        for entry in entries {
+        let mut kept = Vec::with_capacity(len);
+        kept.extend(leaf.entries.range(0..start));
+        for entry in leaf.entries.range(start..len) {
             if current != Some(entry.key) {
                 current = Some(entry.key);
                 self.found = false;
             }
-            if self.keeps(leaf, entry, upper) {
-                kept.push(*entry);
+            if self.keeps(leaf, &entry, upper) {
+                kept.push(entry);
             } else {
                 self.dropped.push(entry.rev());
             }
@@ -190,7 +191,7 @@ impl Prune {
         let Some(first) = kept.first() else {
             return Change::Gone;
         };
-        if kept.len() == leaf.entries.len() {
+        if kept.len() == len {
             return Change::None;
         }
         let continues = leaf.continues && first.key == 0;
@@ -225,7 +226,8 @@ fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
         Node::Leaf(leaf) => {
             let leaf = leaf.as_of(Rev::MAX);
             let at = leaf.lower_bound(key, rev);
-            let entry = leaf.entries.get(at);
+            let mut kept = Vec::from_iter(leaf.entries.iter());
+            let entry = kept.get(at);
             assert!(
                 entry.is_some_and(|entry| entry.rev() == rev),
                 "tombstone {rev} is missing in the index; found {entry:?} in its place"
@@ -233,7 +235,6 @@ fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
             if leaf.entries.len() == 1 {
                 return Change::Gone;
             }
-            let mut kept = leaf.entries.clone();
             kept.remove(at);
             let keys: Vec<_> = (0..leaf.keys.len()).map(|at| leaf.keys.get(at)).collect();
             let continues = leaf.continues && kept[0].key == 0;

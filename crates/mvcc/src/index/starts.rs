@@ -3,7 +3,7 @@
 //! With them a search reads the one entry that it wants, instead of a cache line for each step of a
 //! binary search.
 
-use super::{Entry, LEAF_ENTRIES_MAX};
+use super::LEAF_ENTRIES_MAX;
 
 const _: () = assert!(LEAF_ENTRIES_MAX <= u64::BITS as usize);
 
@@ -13,12 +13,13 @@ const _: () = assert!(LEAF_ENTRIES_MAX <= u64::BITS as usize);
 pub(super) struct Starts(u64);
 
 impl Starts {
-    pub(super) fn of(entries: &[Entry]) -> Starts {
-        let pairs = entries.windows(2).rev();
-        let later = pairs.fold(0, |bits, pair| {
-            bits << 1 | u64::from(pair[0].key != pair[1].key)
-        });
-        Starts(later << 1 | u64::from(!entries.is_empty()))
+    /// Those of entries with these key numbers.
+    pub(super) fn of(keys: impl Iterator<Item = u16>) -> Starts {
+        let (mut bits, mut last) = (0, None);
+        for (key, at) in keys.zip(0..u64::BITS) {
+            bits |= u64::from(last.replace(key) != Some(key)) << at;
+        }
+        Starts(bits)
     }
 
     /// Notes a new first entry of a key at position `at`.
@@ -47,28 +48,26 @@ mod tests {
     use super::*;
     use tenet_base::Rng as _;
     use tenet_base::world::SplitMix64;
-    use tenet_store::Rev;
 
     /// With leaves of the real size, which the other unit tests do not have.
     #[test]
     fn the_starts_are_those_that_a_search_of_the_entries_finds() {
         let mut rng = SplitMix64::new(1);
         for new_of_8 in (0..=8).cycle().take(200) {
-            let (mut entries, mut starts, mut keys) = (Vec::<Entry>::new(), Starts::default(), 0);
+            let (mut entries, mut starts, mut keys) = (Vec::<u16>::new(), Starts::default(), 0);
             while entries.len() < u64::BITS as usize {
                 let is_new_key = keys == 0 || rng.below(8) < new_of_8;
                 keys += u16::from(is_new_key);
                 let key = rng.below(keys.into()) as u16;
-                let at = entries.partition_point(|entry| entry.key < key);
+                let at = entries.partition_point(|its_key| *its_key < key);
                 for later in &mut entries[at..] {
-                    later.key += u16::from(is_new_key);
+                    *later += u16::from(is_new_key);
                 }
-                let entry = Entry::new(Rev::MIN, 0, 0, false);
-                entries.insert(at, Entry { key, ..entry });
+                entries.insert(at, key);
                 starts.insert(at, is_new_key);
-                assert_eq!(starts, Starts::of(&entries));
+                assert_eq!(starts, Starts::of(entries.iter().copied()));
                 for key in 0..keys {
-                    let first = entries.partition_point(|entry| entry.key < key);
+                    let first = entries.partition_point(|its_key| *its_key < key);
                     assert_eq!(starts.of_key(key.into()), first);
                 }
             }

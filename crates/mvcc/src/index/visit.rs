@@ -86,10 +86,10 @@ impl Leaves {
                 Node::Leaf(leaf) => {
                     let leaf = leaf.as_of(self.newest);
                     let mut before = leaf.key_number_before(0);
-                    for (at, entry) in leaf.entries.iter().enumerate() {
+                    for entry in leaf.entries.iter() {
                         let head = before != Some(entry.key);
                         before = Some(entry.key);
-                        see(leaf.key_of(at), entry, head);
+                        see(leaf.keys.get(entry.key.into()), &entry, head);
                     }
                     return true;
                 }
@@ -141,10 +141,10 @@ fn entries<B>(
             let leaf = leaf.as_of(newest);
             let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
             let mut before = leaf.key_number_before(start);
-            for (at, entry) in leaf.entries.iter().enumerate().skip(start) {
+            for entry in leaf.entries.range(start..leaf.entries.len()) {
                 let head = before != Some(entry.key);
                 before = Some(entry.key);
-                see(leaf.key_of(at), entry, head)?;
+                see(leaf.keys.get(entry.key.into()), &entry, head)?;
             }
         }
         Node::Inner(inner) => {
@@ -224,18 +224,17 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
             Some(to) => leaf.keys.find(to).unwrap_or_else(|above| above),
             None => leaf.keys.len(),
         };
-        let entries = &leaf.entries[..];
+        let entries = &leaf.entries;
         let mut pos = leaf.start_of(first);
         for key in first..end {
             let continued = key == 0 && leaf.continues;
             let mut found = continued && self.found;
-            let wanted = !found;
-            while pos < entries.len() && entries[pos].key as usize == key {
-                let entry = &entries[pos];
-                if !found && entry.main <= self.at {
-                    found = true;
-                    if wanted {
-                        (self.see)(leaf.keys.get(key), entry).map_break(Stop::Seen)?;
+            while pos < entries.len() && usize::from(entries.key(pos)) == key {
+                if !found {
+                    let entry = entries.at(pos);
+                    found = entry.main <= self.at;
+                    if found {
+                        (self.see)(leaf.keys.get(key), &entry).map_break(Stop::Seen)?;
                     }
                 }
                 pos += 1;
