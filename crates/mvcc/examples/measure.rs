@@ -15,7 +15,7 @@ use tenet_base::disk::FilePath;
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{LeaseId, Rng, Term};
-use tenet_mvcc::{Mvcc, View, Views};
+use tenet_mvcc::{Mvcc, PREFETCH_KEYS_MAX, View, Views};
 use tenet_proto::etcdserverpb::RangeRequest;
 
 #[global_allocator]
@@ -125,9 +125,17 @@ fn put(mvcc: &mut Mvcc, key: &Bytes, value: &Bytes) {
 
 fn puts<'a>(mvcc: &mut Mvcc, batch: u64, what: &str, keys: impl Iterator<Item = &'a Bytes>) {
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
+    // Copies, which lie in the order of their use, as those of requests do.
+    let keys = Vec::from_iter(keys.map(|key| Bytes::copy_from_slice(key)));
     let (start, begun, kernel) = (thread_cpu_ns(), Instant::now(), thread_kernel_us());
     let mut puts = 0u64;
-    for key in keys {
+    for (at, key) in keys.iter().enumerate() {
+        // As the applier does.
+        let in_batch = at % batch as usize;
+        if in_batch.is_multiple_of(PREFETCH_KEYS_MAX) {
+            let next = keys[at..].iter().take(batch as usize - in_batch);
+            mvcc.prefetch(next.map(|key| &key[..]));
+        }
         put(mvcc, key, &value);
         puts += 1;
         if puts.is_multiple_of(batch) {
