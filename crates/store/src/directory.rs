@@ -44,7 +44,7 @@ impl Revs {
     }
 
     /// Adds that of record `at`, which is the next.
-    #[inline]
+    #[inline(always)]
     fn push(&mut self, at: usize, distance: u32, sub: u32) {
         push_unusual(&mut self.distances, at, distance, |at| at as u32);
         push_unusual(&mut self.subs, at, sub, |_| 0);
@@ -236,7 +236,7 @@ impl DirectoryBuilder {
     ///
     /// # Panics
     /// If the segment cannot hold the record: it should have been finished before.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, rev: Rev, tombstone: bool, end: usize, crc: u32) {
         let first = *self.first.get_or_insert(rev);
         let main = u32::try_from(rev.main - first.main);

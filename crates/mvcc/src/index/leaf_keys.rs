@@ -154,6 +154,12 @@ impl Keys {
         at < self.len() && key.strip_prefix(self.prefix()) == Some(self.rest(at))
     }
 
+    /// The first and the last byte of the block.
+    #[inline]
+    pub(super) fn edges(&self) -> [&u8; 2] {
+        [&self.block[0], &self.block[self.block.len() - 1]]
+    }
+
     /// Loads what a search reads into the cache, unless the keys are long. The result has no meaning.
     #[inline]
     pub(super) fn load(&self) -> usize {

@@ -200,11 +200,15 @@ impl Child {
         self.sum.entries != self.sum.live || self.overwritten.is_set()
     }
 
-    /// The subtrees that hold the head of `key`, from this one down to the leaf.
-    fn path_to_head(&self, key: &[u8]) -> impl Iterator<Item = &Child> {
-        std::iter::successors(Some(self), |child| match &*child.node {
+    /// This subtree and those below it that `turn` picks, down to a leaf or a child that is missing.
+    #[inline]
+    fn descend(
+        &self,
+        mut turn: impl FnMut(&Inner) -> usize + Clone,
+    ) -> impl Iterator<Item = &Child> + Clone {
+        std::iter::successors(Some(self), move |child| match &*child.node {
             Node::Leaf(_) => None,
-            Node::Inner(inner) => Some(&inner.children[inner.child_of_head(key)]),
+            Node::Inner(inner) => inner.children.get(turn(inner)),
         })
     }
 }
@@ -332,32 +336,15 @@ impl Tree {
 
     /// Writes a live key in place. `None` is always safe: its leaf is copied then.
     fn overwrite(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
-        let (child, leaf, number) = self.place_of_head(key, guess)?;
-        let entry = leaf.overwrite(number, rev)?;
-        if !child.overwritten.is_set() {
-            let path = self.root.path_to_head(key);
-            path.for_each(|child| child.overwritten.set());
-        }
-        Some(entry)
-    }
-
-    /// The leaf with the head of `key`, also as its parent has it, and the number of the key there.
-    /// `None` if the key is not there, or `guess` has not found it.
-    fn place_of_head(&self, key: &[u8], guess: Option<Path>) -> Option<(&Child, &Leaf, usize)> {
         if let Some(path) = guess {
             let number = path.key?.into();
-            if let Some(child) = path.follow(&self.root)
-                && let Node::Leaf(leaf) = &*child.node
-                && leaf.has_head(number, key)
-            {
-                return Some((child, leaf, number));
+            let check = |leaf: &Leaf| leaf.has_head(number, key).then_some(number);
+            if let Some(entry) = overwrite(path.follow(&self.root), check, rev) {
+                return Some(entry);
             }
         }
-        let child = self.root.path_to_head(key).last()?;
-        match &*child.node {
-            Node::Leaf(leaf) => Some((child, leaf, leaf.keys.find(key).ok()?)),
-            Node::Inner(_) => None,
-        }
+        let path = self.root.descend(|inner| inner.child_of_head(key));
+        overwrite(path, |leaf| leaf.keys.find(key).ok(), rev)
     }
 
     /// Writes a tombstone for `key`, which must be alive.
@@ -386,6 +373,25 @@ impl Tree {
         }
         written.entry
     }
+}
+
+/// Adds an overwrite to the leaf at the end of a path, and flags the path. `find` returns the number of the
+/// key if the leaf has its head.
+#[inline]
+fn overwrite<'a>(
+    path: impl Iterator<Item = &'a Child> + Clone,
+    find: impl FnOnce(&Leaf) -> Option<usize>,
+    rev: Rev,
+) -> Option<Entry> {
+    let last = path.clone().last()?;
+    let Node::Leaf(leaf) = &*last.node else {
+        return None;
+    };
+    let entry = leaf.overwrite(find(leaf)?, rev)?;
+    if !last.overwritten.is_set() {
+        path.for_each(|child| child.overwritten.set());
+    }
+    Some(entry)
 }
 
 /// Inserts a new head of `key` into the subtree.

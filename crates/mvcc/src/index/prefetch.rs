@@ -30,14 +30,14 @@ pub(crate) struct Path {
 }
 
 impl Path {
-    /// The node at its end, if the tree has it.
-    pub(super) fn follow(mut self, root: &Child) -> Option<&Child> {
-        let mut child = root;
-        while let Node::Inner(inner) = &*child.node {
-            child = inner.children.get(self.turns as usize % (1 << TURN_BITS))?;
+    /// The subtrees on it, from the root on, as far as the tree has them.
+    #[inline]
+    pub(super) fn follow(mut self, root: &Child) -> impl Iterator<Item = &Child> + Clone {
+        root.descend(move |_| {
+            let turn = self.turns as usize % (1 << TURN_BITS);
             self.turns >>= TURN_BITS;
-        }
-        Some(child)
+            turn
+        })
     }
 }
 
@@ -117,21 +117,30 @@ fn load_nodes(children: &[&Child]) {
 }
 
 /// Loads the entries that are the heads of the keys, or are where these will be.
-fn load_heads(leaves: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
-    load(leaves, |child| match &*child.node {
-        Node::Inner(_) => 0,
-        Node::Leaf(leaf) => leaf.keys.load(),
+fn load_heads(children: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
+    let leaves = children.iter().map_while(|child| match &*child.node {
+        Node::Inner(_) => None,
+        Node::Leaf(leaf) => Some(leaf),
     });
-    let mut heads = [[&0; 2]; PREFETCH_KEYS_MAX];
-    for (at, (child, key)) in leaves.iter().zip(keys).enumerate() {
-        if let Node::Leaf(leaf) = &*child.node {
-            let found = leaf.keys.find(key);
-            paths[at].key = found.ok().map(|number| number as u16);
-            let number = found.unwrap_or_else(|above| above);
-            heads[at] = leaf.entries.edges(leaf.start_of(number));
-        }
-    }
-    load(&heads, |[first, last]| usize::from(first ^ last));
+    // The first load from a page is the slow one, and that of a whole block is too long a loop.
+    load_edges(leaves.clone().map(|leaf| leaf.keys.edges()));
+    black_box(leaves.clone().fold(0, |sum, leaf| sum ^ leaf.keys.load()));
+    load_edges(leaves.zip(keys).zip(paths).map(|((leaf, key), path)| {
+        let found = leaf.keys.find(key);
+        path.key = found.ok().map(|number| number as u16);
+        let number = found.unwrap_or_else(|above| above);
+        leaf.entries.edges(leaf.start_of(number))
+    }));
+}
+
+/// Loads two bytes for each key, once all their addresses are known.
+#[inline]
+fn load_edges<'a>(edges: impl Iterator<Item = [&'a u8; 2]>) {
+    let mut all = [[&0; 2]; PREFETCH_KEYS_MAX];
+    all.iter_mut()
+        .zip(edges)
+        .for_each(|(to, edges)| *to = edges);
+    load(black_box(&all), |[first, last]| usize::from(first ^ last));
 }
 
 /// Reads from all places in a loop that is so short that the processor has many reads under way.
