@@ -87,3 +87,44 @@ impl<W> Completions<W> {
         }
     }
 }
+
+impl<W: Waiter> Completions<W> {
+    /// Calls [`Waiter::complete_all`] if there is a waiter. A follower without clients would wake a thread
+    /// for nothing after each batch.
+    pub(crate) fn complete(self) {
+        if !self.results.is_empty() {
+            W::complete_all(self);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    static HANDED_OVER: AtomicUsize = AtomicUsize::new(0);
+
+    struct Counted;
+
+    impl Waiter for Counted {
+        fn complete(self, _: Result<Outcome, ApiError>) {}
+
+        fn complete_all(completions: Completions<Self>) {
+            HANDED_OVER.fetch_add(completions.entries(), Ordering::Relaxed);
+        }
+    }
+
+    #[test]
+    fn entries_without_a_waiter_are_not_handed_over() {
+        for (waiter, entries) in [(None, 100), (Some(Counted), 7)] {
+            let completions = Completions {
+                results: Vec::from_iter(waiter.map(|waiter| (waiter, Ok(Outcome::Retry), None))),
+                requests: Vec::new(),
+                entries,
+            };
+            completions.complete();
+        }
+        assert_eq!(HANDED_OVER.load(Ordering::Relaxed), 7);
+    }
+}

@@ -530,7 +530,7 @@ impl<W: Waiter> Applier<W> {
         self.check_watches(&view.cluster.auth);
         self.watches.route(view.keys(Authorized::internal()));
         self.progress.set_applied(self.applied);
-        W::complete_all(std::mem::take(&mut self.completions));
+        std::mem::take(&mut self.completions).complete();
         self.release_reads();
         self.retry_lease_requests();
         out.inputs.push(Input::Applied(self.applied));
