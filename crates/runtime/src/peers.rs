@@ -249,14 +249,16 @@ impl Node {
         Ok(Box::new(file.of_member(self.roots().clone())))
     }
 
-    /// Builds the state on a blocking thread and hands it to the consensus actor.
+    /// Builds the state in the background and hands it to the consensus actor.
     async fn install(
         &self,
         message: Message,
         make: impl FnOnce(&Snapshot) -> Result<Box<State>, TakeInError> + Send + 'static,
     ) -> Result<(), InstallSnapshotError> {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
-        let made = tokio::task::spawn_blocking(move || make(&snapshot));
+        let (sender, made) = tokio::sync::oneshot::channel();
+        background::spawn("snapshot", move || drop(sender.send(make(&snapshot))))
+            .map_err(|_| InstallSnapshotError::Stopped)?;
         let state = made.await.map_err(|_| InstallSnapshotError::Stopped)??;
         let message = Box::new(message);
         self.mailboxes()
