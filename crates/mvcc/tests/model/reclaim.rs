@@ -144,3 +144,17 @@ fn everything_deleted_and_compacted_leaves_nothing() {
         assert!(mvcc.size().db_bytes < 200, "{:?}", mvcc.size());
     }
 }
+
+#[test]
+fn an_entry_of_the_index_takes_at_most_28_bytes_with_its_key() {
+    let mut mvcc = Mvcc::default();
+    let assert_small = |mvcc: &Mvcc| {
+        let stats = mvcc.index_stats();
+        assert!(stats.bytes <= 28 * stats.entries, "{stats:?}");
+    };
+    overwrite(&mut mvcc, &mut SplitMix64::new(1), 20_000);
+    assert_small(&mvcc);
+    mvcc.compact(mvcc.revision().0).expect("the first");
+    while mvcc.step_maintenance(777) {}
+    assert_small(&mvcc);
+}
