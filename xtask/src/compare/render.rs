@@ -224,6 +224,7 @@ fn section(raw: &Value) -> String {
     if let Some(keys) = raw["keys"].as_u64() {
         let _ = writeln!(text, "Taken with {keys} keys (`--keys`).\n");
     }
+    text += &disturbed_runs(raw).unwrap_or_default();
     text += &match raw["group"].as_str() {
         Some("costs") => costs_table(COSTS, raw),
         Some("tracing") => costs_table(TRACING, raw),
@@ -233,6 +234,14 @@ fn section(raw: &Value) -> String {
         _ => servers_table(raw),
     };
     text + "\n"
+}
+
+/// A paragraph on the runs that the host has disturbed, if there are any.
+fn disturbed_runs(raw: &Value) -> Option<String> {
+    let runs = raw["runs"].as_array()?;
+    let is_disturbed = |run: &&Value| !Patience::USUAL.accepts(&run["report"]);
+    let (count, all) = (runs.iter().filter(is_disturbed).count(), runs.len());
+    (count > 0).then(|| format!("Steal has disturbed {count} of these {all} runs.\n\n"))
 }
 
 const COSTS: &str = "\
