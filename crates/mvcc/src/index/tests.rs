@@ -285,17 +285,25 @@ fn long_histories_and_many_deletes_agree_with_the_map() {
 
 #[test]
 fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
-    let mut tree = Tree::default();
-    tree.put(b"key", Rev::new(2, 0), None);
-    let earlier = tree.share();
-    tree.put(b"key", Rev::new(4, 0), None);
-    assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
-    assert_eq!(
-        (check(&tree).overwrites, check(&earlier).overwrites),
-        (1, 0)
-    );
-    let head = |tree: &Tree| tree.head(b"key").map(|head| (head.main, head.version));
-    assert_eq!((head(&tree), head(&earlier)), (Some((4, 2)), Some((2, 1))));
+    for (last, expected) in [
+        (2, (Some((4, 2)), Some((2, 1)))),
+        (3, (Some((4, 3)), Some((3, 2)))),
+    ] {
+        let mut tree = Tree::default();
+        for main in 2..=last {
+            let rev = Rev::new(main, 0);
+            tree.set(b"key", rev, Entry::new(rev, 2, main - 1, false));
+        }
+        let earlier = tree.share();
+        tree.put(b"key", Rev::new(4, 0), None);
+        assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+        assert_eq!(
+            (check(&tree).overwrites, check(&earlier).overwrites),
+            (1, 0)
+        );
+        let head = |tree: &Tree| tree.head(b"key").map(|head| (head.main, head.version));
+        assert_eq!((head(&tree), head(&earlier)), expected);
+    }
 }
 
 #[test]
