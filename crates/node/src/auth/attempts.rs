@@ -4,9 +4,11 @@
 //! wait here, so a burst does not stand before the passwords of other addresses, and is slowed down
 //! as soon as its first ones have failed.
 //!
-//! An address may fail some times. After that its attempts are checked one by one, with a pause that
-//! grows with each failure and shrinks as time passes. Attempts from other addresses are not affected.
+//! An address may fail some times. After that its attempts are checked one by one at a low priority,
+//! with a pause that grows with each failure and shrinks as time passes. Attempts from other addresses
+//! are not affected.
 
+use super::passwords::Priority;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -76,11 +78,11 @@ impl Attempts {
     ///
     /// # Errors
     /// If too many wait already, or that of `verify`.
-    pub(super) async fn check(
+    pub(super) async fn check<F: Future<Output = Result<bool, ApiError>> + Send + 'static>(
         &self,
         address: &str,
         known: impl Fn() -> Option<bool>,
-        verify: impl Future<Output = Result<bool, ApiError>> + Send + 'static,
+        verify: impl FnOnce(Priority) -> F,
     ) -> Result<bool, ApiError> {
         if let Some(right) = known() {
             return Ok(right);
@@ -98,9 +100,12 @@ impl Attempts {
         if let Some(right) = known() {
             return Ok(right);
         }
-        if let Some(pause) = pause() {
+        let verify = if let Some(pause) = pause() {
             tokio::time::sleep(pause).await;
-        }
+            verify(Priority::Low)
+        } else {
+            verify(Priority::Normal)
+        };
         // In a task, so that the attempt keeps its place and counts though its client gives up.
         let verdict = tokio::spawn(async move {
             let right = verify.await?;
@@ -191,7 +196,7 @@ mod tests {
         ) -> JoinHandle<Result<bool, ApiError>> {
             let member = Arc::clone(self);
             let verify = Arc::clone(self).hash(right);
-            tokio::spawn(async move { member.attempts.check(address, || None, verify).await })
+            tokio::spawn(async move { member.attempts.check(address, || None, |_| verify).await })
         }
 
         /// How long a right password takes.
@@ -218,6 +223,25 @@ mod tests {
         // It recovers with time.
         tokio::time::advance(FORGET_AFTER * 30).await;
         assert_eq!(member.login(BAD).await, HASH);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_an_address_that_is_slowed_down_has_a_low_priority() {
+        let attempts = Attempts::new(1);
+        let fail = async |address, expected| {
+            let verify = |priority| {
+                assert_eq!(priority, expected);
+                std::future::ready(Ok(false))
+            };
+            assert_eq!(attempts.check(address, || None, verify).await, Ok(false));
+        };
+        for _ in 0..=FREE_FAILURES {
+            fail(BAD, Priority::Normal).await;
+        }
+        fail(BAD, Priority::Low).await;
+        fail(GOOD, Priority::Normal).await;
+        tokio::time::advance(FORGET_AFTER * 2).await;
+        fail(BAD, Priority::Normal).await;
     }
 
     #[tokio::test(start_paused = true)]
@@ -268,7 +292,7 @@ mod tests {
                 tokio::spawn(async move {
                     let known = || (member.hashes() > 0).then_some(right);
                     let verify = Arc::clone(&member).hash(right);
-                    member.attempts.check(GOOD, known, verify).await
+                    member.attempts.check(GOOD, known, |_| verify).await
                 })
             });
             for attempt in crowd.collect::<Vec<_>>() {

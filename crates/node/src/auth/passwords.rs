@@ -1,9 +1,11 @@
 //! Hashes and checks passwords with bcrypt, on threads of their own.
 //!
-//! A hash takes about 50 ms by design. Its threads have a low priority, so that they do not delay
-//! other clients. The result of a check is remembered for a short time, under a keyed hash of the
-//! password: clients that reconnect all at once, or try the same wrong password again and again,
-//! cost one check. A new password has another stored hash, so old results do not apply to it.
+//! A hash takes about 50 ms by design. A client waits for it, so it has the priority of other calls,
+//! unless its address keeps sending wrong passwords.
+//!
+//! The result of a check is remembered for a short time, under a keyed hash of the password: clients
+//! that reconnect all at once, or try the same wrong password again and again, cost one check. A new
+//! password has another stored hash, so old results do not apply to it.
 
 use parking_lot::Mutex;
 use ring::digest::SHA256_OUTPUT_LEN;
@@ -22,9 +24,9 @@ use tokio::sync::{oneshot, watch};
 const RIGHT_FOR: Duration = Duration::from_secs(60);
 /// How long a wrong password is rejected without a check.
 const WRONG_FOR: Duration = Duration::from_secs(10);
-/// Priority of the threads: a tenth of the share of others on a busy machine.
+/// Niceness of [`Priority::Low`]: a tenth of the share of others on a busy machine.
 const NICENESS: i32 = 10;
-/// Passwords get half of the cores, rounded up.
+/// Each priority gets half of the cores, rounded up.
 const CORES_PER_THREAD: usize = 2;
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -33,13 +35,21 @@ type Digest = [u8; SHA256_OUTPUT_LEN];
 /// The result of a check; `None` while it runs.
 type Verdict = watch::Receiver<Option<bool>>;
 
+/// How much CPU time a hash gets on a busy machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Priority {
+    Normal,
+    /// It does not delay other calls, and may take longer than a client waits.
+    Low,
+}
+
 /// See the module.
 pub(super) struct Passwords {
     cost: u32,
     key: hmac::Key,
     checked: Mutex<HashMap<Digest, (Instant, Verdict)>>,
-    /// Started with the first password.
-    workers: OnceLock<SyncSender<Job>>,
+    /// By priority, since a thread cannot raise its own again. Started with their first job.
+    workers: [OnceLock<SyncSender<Job>>; 2],
 }
 
 impl std::fmt::Debug for Passwords {
@@ -55,7 +65,7 @@ impl Passwords {
             cost,
             key: key.expect("the system has random numbers"),
             checked: Mutex::default(),
-            workers: OnceLock::new(),
+            workers: Default::default(),
         }
     }
 
@@ -88,7 +98,12 @@ impl Passwords {
     ///
     /// # Errors
     /// If too many passwords wait.
-    pub(super) async fn check(&self, stored: &[u8], password: String) -> Result<bool, ApiError> {
+    pub(super) async fn check(
+        &self,
+        stored: &[u8],
+        password: String,
+        priority: Priority,
+    ) -> Result<bool, ApiError> {
         let digest = self.digest(stored, &password);
         let mut verdict = match self.begin(digest) {
             Begun::Other(verdict) => verdict,
@@ -100,7 +115,7 @@ impl Passwords {
                     sender.send_replace(Some(right));
                     right
                 };
-                return self.run(verify).await;
+                return self.run_at(priority, verify).await;
             }
         };
         let known = verdict.wait_for(Option::is_some).await;
@@ -151,12 +166,20 @@ impl Passwords {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, ApiError> {
+        self.run_at(Priority::Normal, work).await
+    }
+
+    async fn run_at<T: Send + 'static>(
+        &self,
+        priority: Priority,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
         let (sender, receiver) = oneshot::channel();
         let job = Box::new(move || {
             // The client may have gone.
             let _ = sender.send(work());
         });
-        let workers = self.workers.get_or_init(start_workers);
+        let workers = self.workers[priority as usize].get_or_init(|| start_workers(priority));
         workers
             .try_send(job)
             .map_err(|_| ApiError::RequestTooManyRequests)?;
@@ -190,28 +213,30 @@ fn lifetime(right: bool) -> Duration {
     if right { RIGHT_FOR } else { WRONG_FOR }
 }
 
-/// How many passwords are hashed at the same time.
+/// How many passwords of one priority are hashed at the same time.
 pub(super) fn threads() -> usize {
     let cores = thread::available_parallelism().map_or(1, usize::from);
     cores.div_ceil(CORES_PER_THREAD)
 }
 
-fn start_workers() -> SyncSender<Job> {
+fn start_workers(priority: Priority) -> SyncSender<Job> {
     let (sender, receiver) = mpsc::sync_channel(PASSWORDS_WAITING_MAX);
     let receiver = Arc::new(Mutex::new(receiver));
     for _ in 0..threads() {
         let jobs = Arc::clone(&receiver);
         let thread = thread::Builder::new().name("passwords".to_owned());
-        if let Err(error) = thread.spawn(move || work(&jobs)) {
+        if let Err(error) = thread.spawn(move || work(&jobs, priority)) {
             tracing::error!(%error, "failed to start a thread for passwords");
         }
     }
     sender
 }
 
-fn work(jobs: &Mutex<Receiver<Job>>) {
+fn work(jobs: &Mutex<Receiver<Job>>, priority: Priority) {
     let thread = rustix::thread::gettid();
-    if let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS) {
+    if priority == Priority::Low
+        && let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS)
+    {
         tracing::debug!(%error, "failed to lower the priority of the thread for passwords");
     }
     loop {
@@ -225,7 +250,25 @@ fn work(jobs: &Mutex<Receiver<Job>>) {
 
 #[cfg(test)]
 mod tests {
+    use super::Priority::{Low, Normal};
     use super::*;
+
+    #[tokio::test]
+    async fn only_low_priority_gives_way_to_other_threads() {
+        let niceness = || rustix::process::getpriority_process(None).unwrap();
+        let passwords = Passwords::new(4);
+        assert!(passwords.run_at(Low, niceness).await.unwrap() >= NICENESS);
+        assert_eq!(passwords.run(niceness).await, Ok(niceness()));
+    }
+
+    #[tokio::test]
+    async fn a_check_runs_on_the_threads_of_its_priority() {
+        for (priority, started) in [(Normal, [true, false]), (Low, [false, true])] {
+            let passwords = Passwords::new(4);
+            passwords.check(b"", String::new(), priority).await.unwrap();
+            assert_eq!(passwords.workers.map(|some| some.get().is_some()), started);
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_password_is_checked_once_by_many() {
@@ -237,7 +280,12 @@ mod tests {
         let checks = (0..100).map(|n| {
             let (passwords, stored) = (Arc::clone(&passwords), stored.clone());
             let password = if n % 2 == 0 { "secret" } else { "wrong" };
-            tokio::spawn(async move { (n, passwords.check(&stored, password.to_owned()).await) })
+            tokio::spawn(async move {
+                (
+                    n,
+                    passwords.check(&stored, password.to_owned(), Normal).await,
+                )
+            })
         });
         for check in checks.collect::<Vec<_>>() {
             let (n, right) = check.await.unwrap();
@@ -256,9 +304,15 @@ mod tests {
         assert_eq!(long, Err(HashError::TooLong));
         let longest = "x".repeat(72);
         let stored = passwords.hash(longest.clone()).await.unwrap();
-        assert_eq!(passwords.check(stored.as_bytes(), longest).await, Ok(true));
+        assert_eq!(
+            passwords.check(stored.as_bytes(), longest, Normal).await,
+            Ok(true)
+        );
         for stored in [&b""[..], b"plain", b"\xff"] {
-            assert_eq!(passwords.check(stored, String::new()).await, Ok(false));
+            assert_eq!(
+                passwords.check(stored, String::new(), Normal).await,
+                Ok(false)
+            );
         }
     }
 }

@@ -128,12 +128,12 @@ impl LocalMember {
                 .passwords
                 .known(stored.as_ref()?, &request.password)
         };
-        let verify = {
+        let verify = |priority| {
             let passwords = Arc::clone(&self.auth.passwords);
             let (stored, password) = (stored.clone(), request.password.clone());
             async move {
                 match stored {
-                    Some(stored) => passwords.check(&stored, password).await,
+                    Some(stored) => passwords.check(&stored, password, priority).await,
                     None => Ok(false),
                 }
             }
