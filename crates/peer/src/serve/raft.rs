@@ -182,11 +182,13 @@ impl PeerServer {
         let (message, first) = match snapshot_head(&mut body).await {
             Ok(head) => head,
             Err(reason) => {
-                tracing::warn!(
-                    "remote-addr" = remote,
-                    error = reason,
-                    "failed to decode Raft message"
-                );
+                if self.should_log(&reason) {
+                    tracing::warn!(
+                        "remote-addr" = remote,
+                        error = reason,
+                        "failed to decode Raft message"
+                    );
+                }
                 let text = format!("failed to decode raft message ({reason})");
                 return last(error(StatusCode::BAD_REQUEST, text));
             }
@@ -197,16 +199,19 @@ impl PeerServer {
             .snapshot
             .as_ref()
             .map_or(0, |snapshot| snapshot.index());
-        let refuse = |status, text: String| {
+        let fail = |status, is_logged, text: String| {
             counts.snapshot_receive_failures.add(1);
-            tracing::warn!(
-                "remote-snapshot-sender-id" = %from,
-                "incoming-snapshot-index" = index,
-                error = text,
-                "rejected incoming snapshot"
-            );
+            if is_logged {
+                tracing::warn!(
+                    "remote-snapshot-sender-id" = %from,
+                    "incoming-snapshot-index" = index,
+                    error = text,
+                    "rejected incoming snapshot"
+                );
+            }
             last(error(status, text))
         };
+        let refuse = |status, text: String| fail(status, self.should_log((from, &text)), text);
         if message.msg_type != MessageType::Snap as i32 || index == 0 {
             return refuse(StatusCode::BAD_REQUEST, "wrong raft message type".into());
         }
@@ -228,7 +233,8 @@ impl PeerServer {
         );
         let database = Database::new(form, first, body, counts.clone());
         if let Err(reason) = shared.handler.receive_snapshot(message, database).await {
-            return refuse(StatusCode::INTERNAL_SERVER_ERROR, reason.to_string());
+            // Its beginning is in the log, so its end must be too.
+            return fail(StatusCode::INTERNAL_SERVER_ERROR, true, reason.to_string());
         }
         counts.snapshots_received.add(1);
         counts

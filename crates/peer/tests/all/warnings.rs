@@ -1,9 +1,11 @@
 //! Tests of what is logged about peers that try again and again.
 
-use crate::world::{Member, answer, connect, headers, request};
+use crate::world::{Member, answer, connect, headers, message, request};
 use std::fmt::{Debug, Write as _};
-use std::sync::Mutex;
+use std::sync::{Mutex, Once};
 use tenet_base::MemberId;
+use tenet_proto::peer::snapshot::encode_head;
+use tenet_proto::raftpb::MessageType;
 use tracing::field::Field;
 use tracing::{Event, Level, Metadata, Subscriber, span};
 
@@ -32,9 +34,21 @@ impl Subscriber for Keep {
     fn exit(&self, _: &span::Id) {}
 }
 
+fn keep_warnings() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| tracing::subscriber::set_global_default(Keep).unwrap());
+}
+
+#[track_caller]
+fn assert_logged_once(detail: &str, text: &str) {
+    let matches = |line: &&String| line.contains(detail) && line.contains(text);
+    let count = WARNINGS.lock().unwrap().iter().filter(matches).count();
+    assert_eq!(count, 1, "{detail}: {text}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn each_rejected_peer_is_logged_once() {
-    tracing::subscriber::set_global_default(Keep).unwrap();
+    keep_warnings();
     let member = Member::start(1).await;
     let removed = &member.recorder.removed;
     removed.lock().unwrap().insert(MemberId(0x00de_ad03));
@@ -62,10 +76,30 @@ async fn each_rejected_peer_is_logged_once() {
         let mut socket = connect(member.address, &stream).await;
         assert_eq!(answer(&mut socket).await.0, *status);
     }
-    let warnings = WARNINGS.lock().unwrap();
     let expected = peers.iter().map(|(from, .., text)| (*from, *text));
     for (from, text) in expected.chain([("dead01", "invalid peer URLs")]) {
-        let matches = |line: &&String| line.contains(from) && line.contains(text);
-        assert_eq!(warnings.iter().filter(matches).count(), 1, "{from}: {text}");
+        assert_logged_once(from, text);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_rejected_snapshot_is_logged_once() {
+    keep_warnings();
+    let member = Member::start(1).await;
+    let without_index =
+        |from| encode_head(&message(MessageType::Snap, MemberId(from), MemberId(1))).to_vec();
+    let too_long = 987_654_321_u64.to_be_bytes().to_vec();
+    let snapshots = [
+        (without_index(0x00de_ad05), "dead05", "rejected incoming"),
+        (without_index(0x00de_ad06), "dead06", "rejected incoming"),
+        (too_long, "987654321", "failed to decode"),
+    ];
+    for (body, ..) in snapshots.iter().cycle().take(9) {
+        let post = request("POST", "/raft/snapshot", &headers("2", ""), body);
+        let mut socket = connect(member.address, &post).await;
+        assert_eq!(answer(&mut socket).await.0, 400);
+    }
+    for (_, detail, text) in snapshots {
+        assert_logged_once(detail, text);
     }
 }
