@@ -5,7 +5,8 @@
 //! load the wake-up also waits for the other tasks that are ready on that worker: a batch costs messages
 //! and a sync on every member, so fewer and larger ones leave more time for requests.
 //!
-//! Invariant: a message waits for no other worker than the one that has queued it.
+//! Invariant: a message waits for no other worker than the one that has queued it, or an idle one
+//! that has taken its wake-up over.
 
 use crate::mailbox::Mailbox;
 use parking_lot::Mutex;

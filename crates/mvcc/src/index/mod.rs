@@ -189,7 +189,7 @@ impl Child {
         }
     }
 
-    /// Updates what the parent knows, after the node was split.
+    /// Updates what the parent knows, after the node or one of its children was split.
     fn summarize(&mut self) {
         self.sum = self.node.summary();
         self.overwritten = Flag::new(self.node.is_overwritten());
