@@ -18,6 +18,7 @@ use tenet_base::limits::{
 };
 use tenet_proto::peer::{AppendEncoder, append, message};
 use tenet_proto::raftpb::Message;
+use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
 /// The kind of a stream.
@@ -120,6 +121,7 @@ impl Link {
             encoder: AppendEncoder::new(),
             heartbeat,
             out: BytesMut::new(),
+            pause: None,
         })
     }
 
@@ -178,6 +180,9 @@ pub(crate) struct Outgoing {
     encoder: AppendEncoder,
     heartbeat: Interval,
     out: BytesMut,
+    /// Ends when the other tasks of the worker have had their turn. It is a task of its own, since hyper
+    /// polls a pending body again at once.
+    pause: Option<JoinHandle<()>>,
 }
 
 impl Outgoing {
@@ -191,6 +196,11 @@ impl Outgoing {
                 Kind::Message => message::encode(&next, &mut self.out),
                 Kind::Append => self.encoder.encode(&next, &mut self.out),
             }
+        }
+        // A follower that catches up gets megabytes at once, and calls would wait for all of them. Only
+        // appends can pause: Raft limits how many are queued meanwhile.
+        if self.link.kind == Kind::Append && !self.queue.is_empty() {
+            self.pause = Some(tokio::spawn(yield_now()));
         }
         // There may be more messages. The caller has data to return, so it will be polled again.
         Poll::Pending
@@ -213,6 +223,11 @@ impl Body for Outgoing {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let this = self.get_mut();
+        if let Some(pause) = &mut this.pause {
+            // It fails only when the runtime ends.
+            let _ = ready!(Pin::new(pause).poll(cx));
+            this.pause = None;
+        }
         let ended = this.encode_queued(cx).is_ready();
         if !this.out.is_empty() {
             let piece = this.out.split().freeze();

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tenet_base::MemberId;
-use tenet_base::limits::{PEER_DIAL_INTERVAL_MS, PEER_POSTS_WAITING_MAX, PEER_QUEUE_MESSAGES_MAX};
+use tenet_base::limits::{
+    PEER_CHUNK_BYTES, PEER_DIAL_INTERVAL_MS, PEER_POSTS_WAITING_MAX, PEER_QUEUE_MESSAGES_MAX,
+};
 use tenet_peer::PeerUrl;
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -88,6 +90,23 @@ async fn appended_entries_arrive_in_order_and_whole() {
     assert!(counts.sent_bytes.get() > 2_000 * 2_400);
     let counts = b.transport.metrics().members()[0].1.clone();
     assert!(counts.received_bytes.get() > 2_000 * 2_400);
+}
+
+/// On one thread, this task sees how much the stream has sent between two of its own turns.
+#[tokio::test]
+async fn other_tasks_run_between_the_long_messages_of_a_backlog() {
+    let (a, b) = pair().await;
+    let counts = a.transport.metrics().members()[0].1.clone();
+    let len = 2 * PEER_CHUNK_BYTES;
+    let sent = Vec::from_iter((0..32).map(|at| append(a.id, b.id, at, len)));
+    a.transport.send(sent.clone());
+    while b.recorder.seen(|seen| seen.messages.len() < sent.len()) {
+        let before = counts.sent_bytes.get();
+        tokio::task::yield_now().await;
+        let messages = (counts.sent_bytes.get() - before) / len as u64;
+        assert!(messages <= 2, "{messages} in one turn");
+    }
+    assert!(b.messages() == sent, "different order or content");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -90,12 +90,13 @@ impl AppendEncoder {
     }
 
     fn encode_entries(&mut self, message: &Message, out: &mut BytesMut) {
+        // A buffer that grew with each entry would be copied again and again.
+        let entries = message.entries.iter().map(|entry| 8 + entry.encoded_len());
+        out.reserve(1 + 8 + entries.sum::<usize>() + 8);
         out.put_u8(ENTRIES);
         out.put_u64(message.entries.len() as u64);
         for entry in &message.entries {
-            let len = entry.encoded_len();
-            out.reserve(8 + len);
-            out.put_u64(len as u64);
+            out.put_u64(entry.encoded_len() as u64);
             entry
                 .encode(out)
                 .expect("the buffer has space for the entry");
