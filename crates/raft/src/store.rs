@@ -184,16 +184,37 @@ impl MemoryLog {
     /// [`LogError::Compacted`] if they are already dropped, [`LogError::Unavailable`] if the log
     /// ends before `index`.
     pub fn compact(&mut self, index: Index) -> Result<(), LogError> {
-        if index <= self.base.0 {
-            return Err(LogError::Compacted);
-        }
-        let term = self.term(index)?;
-        let count = (index.get() - self.base.0.get()) as usize;
+        let count = self.advance_base(index)?;
         for entry in self.entries.drain(..count) {
             self.bytes -= entry_size(&entry);
         }
-        self.base = (index, term);
         Ok(())
+    }
+
+    /// Like [`MemoryLog::compact`], but returns the entries, so that the caller can free them bit by bit.
+    /// It moves these or the remaining ones, whichever are fewer.
+    ///
+    /// # Errors
+    /// As [`MemoryLog::compact`].
+    pub fn take_through(&mut self, index: Index) -> Result<VecDeque<Entry>, LogError> {
+        let count = self.advance_base(index)?;
+        if count <= self.entries.len() / 2 {
+            self.bytes -= self.entries.range(..count).map(entry_size).sum::<u64>();
+            return Ok(self.entries.drain(..count).collect());
+        }
+        let remaining = self.entries.split_off(count);
+        self.bytes = remaining.iter().map(entry_size).sum();
+        Ok(std::mem::replace(&mut self.entries, remaining))
+    }
+
+    /// Makes the log begin after `index`. Returns how many entries the caller has to remove.
+    fn advance_base(&mut self, index: Index) -> Result<usize, LogError> {
+        if index <= self.base.0 {
+            return Err(LogError::Compacted);
+        }
+        let count = (index.get() - self.base.0.get()) as usize;
+        self.base = (index, self.term(index)?);
+        Ok(count)
     }
 
     /// The encoded size of the entries held.
@@ -308,6 +329,23 @@ mod tests {
         assert_eq!(log.term(Index(3)), Err(LogError::Unavailable));
         log.append(vec![entry(3, 1), entry(3, 2)]);
         assert_eq!(ids(&log), [(3, 2)], "the compacted entry is passed over");
+    }
+
+    #[test]
+    fn taking_entries_leaves_the_log_that_a_compaction_does() {
+        let all = Vec::from_iter((1..=9).map(|index| entry(50 * index, index)));
+        for index in 0..=10 {
+            let (mut log, mut twin) = (MemoryLog::new(), MemoryLog::new());
+            log.append(all.clone());
+            twin.append(all.clone());
+            let compacted = twin.compact(Index(index));
+            assert_eq!(
+                log.take_through(Index(index)).map(Vec::from),
+                compacted.map(|()| all[..index as usize].to_vec())
+            );
+            let state = |log: &MemoryLog| (log.base, ids(log), log.bytes());
+            assert_eq!(state(&log), state(&twin));
+        }
     }
 
     #[test]

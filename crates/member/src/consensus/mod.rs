@@ -16,6 +16,7 @@ mod catching_up;
 mod proposals;
 #[cfg(test)]
 mod tests;
+mod unfreed;
 
 use crate::messages::{Committed, Input, Notice, Outputs};
 use crate::progress::Progress;
@@ -32,6 +33,7 @@ use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
 use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
 use tenet_state::State;
+use unfreed::Unfreed;
 
 /// Applied entries are dropped from memory in batches of at least this size, or of
 /// `catchup_entries` if that is less.
@@ -77,6 +79,7 @@ pub struct Consensus<W> {
     conf_state: ConfState,
     catchup_entries: u64,
     catching_up: CatchingUp,
+    unfreed: Unfreed,
     /// When the applier got stuck, if it is.
     stuck_tick: Option<u64>,
     /// Whether this member must not vote or acknowledge entries yet: see [`crate::newcomer`].
@@ -117,6 +120,7 @@ impl<W: Waiter> Consensus<W> {
             conf_state,
             catchup_entries,
             catching_up: CatchingUp::default(),
+            unfreed: Unfreed::default(),
             stuck_tick: None,
             holds_back: false,
             stopped: false,
@@ -152,6 +156,8 @@ impl<W: Waiter> Consensus<W> {
         if self.applied > applied_before {
             self.forget_applied(out);
         }
+        let just_applied = self.applied.get() - applied_before.get();
+        self.unfreed.free_some(just_applied);
         self.publish_progress();
     }
 
@@ -488,7 +494,7 @@ impl<W: Waiter> Consensus<W> {
         if let Err(error) = log.create_snapshot(Index(index), conf_state, Bytes::new()) {
             unreachable!("no snapshot can be named at {index}: {error}")
         }
-        if let Err(error) = self.raft.log_mut().compact(Index(index)) {
+        if let Err(error) = self.unfreed.compact(log, Index(index)) {
             // Only applied entries that are in the log are dropped.
             unreachable!("entries through {index} cannot be forgotten: {error}")
         }

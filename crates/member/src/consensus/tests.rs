@@ -163,6 +163,27 @@ fn nothing_is_kept_for_a_member_that_is_gone() {
 }
 
 #[test]
+fn what_was_kept_is_freed_in_steps_also_without_further_writes() {
+    let mut leader = Leader::sending();
+    let payloads = Vec::from_iter((0..50_000).map(|_| Bytes::from(vec![1])));
+    for data in &payloads {
+        leader.run(Input::ProposeOwn(data.clone()));
+    }
+    leader.write(2 * WINDOW, 1);
+    leader.run(Input::SnapshotSent {
+        to: LEARNER,
+        ok: false,
+    });
+    (0..REQUEST_TICKS).for_each(|_| leader.run(Input::Tick));
+    leader.write(1, 1);
+    assert!(leader.kept() <= 2 * WINDOW);
+    let freed = || payloads.iter().filter(|data| data.is_unique()).count();
+    assert!(freed() < 10_000, "{} at once", freed());
+    (0..20).for_each(|_| leader.run(Input::Tick));
+    assert_eq!(freed(), payloads.len());
+}
+
+#[test]
 fn what_is_kept_has_a_limit() {
     let mut leader = Leader::sending();
     leader.write((limits::LOG_CATCH_UP_BYTES_MAX >> 20) + 1, 1 << 20);
