@@ -21,6 +21,7 @@ pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 `steal` is the CPU time that the host of the virtual machine took in that window.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core.
+Both write more than 10 GB. After so much, a virtual disk may hold back every request for most of a second, whichever program has written it.
 
 ";
 
