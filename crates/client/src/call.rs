@@ -80,7 +80,7 @@ impl Client {
     {
         let kind = if is_read { Kind::Read } else { Kind::Write };
         self.unary(method, kind, request, |channel, request| async move {
-            let mut service = service(channel).await?;
+            let mut service = service(channel);
             let path = PathAndQuery::from_static(method);
             service.unary(request, path, ProstCodec::default()).await
         })
@@ -296,15 +296,10 @@ impl Client {
     }
 }
 
-/// The client side of a service, once its connection takes a request.
-pub(crate) async fn service(
-    channel: Channel,
-) -> Result<tonic::client::Grpc<Channel>, tonic::Status> {
+/// The client side of a service. A [`Channel`] is always ready for a request.
+pub(crate) fn service(channel: Channel) -> tonic::client::Grpc<Channel> {
     let limit = channel.receive_bytes_max;
-    let mut service = tonic::client::Grpc::new(channel).max_decoding_message_size(limit);
-    let ready = service.ready().await;
-    ready.map_err(|error| tonic::Status::from_error(error.into()))?;
-    Ok(service)
+    tonic::client::Grpc::new(channel).max_decoding_message_size(limit)
 }
 
 /// The output of the future, or `None` once the deadline has passed.

@@ -44,7 +44,7 @@ impl Client {
         A: Message + Default + 'static,
     {
         let send = |channel, request| async move {
-            let mut service = service(channel).await?;
+            let mut service = service(channel);
             let path = PathAndQuery::from_static(method);
             service
                 .server_streaming(request, path, ProstCodec::default())

@@ -144,11 +144,10 @@ impl tower_service::Service<http::Request<Body>> for Channel {
     type Error = Failure;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Failure>> + Send>>;
 
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Failure>> {
-        self.connection
-            .sender
-            .poll_ready(cx)
-            .map_err(|_| Failure::unsent())
+    /// A closed connection is reported by the call. Generated clients keep only the text of an error
+    /// from here, so nothing would be sent again.
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Failure>> {
+        Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
@@ -180,5 +179,45 @@ impl tower_service::Service<http::Request<Body>> for Channel {
                 }),
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::services::{kv_client::KvClient, watch_client::WatchClient};
+    use tenet_proto::etcdserverpb::PutRequest;
+
+    /// A channel whose connection has ended after the pool chose it.
+    async fn closed(method: &'static str) -> Channel {
+        let (socket, _server) = tokio::io::duplex(1024);
+        let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(socket));
+        let (sender, driver) = handshake.await.unwrap();
+        drop(driver);
+        let connection = Connection {
+            sender,
+            peer: Arc::new(Peer {
+                remote: String::new(),
+                local: String::new(),
+                secure: false,
+            }),
+            authority: Authority::from_static("member"),
+        };
+        Channel {
+            connection,
+            method,
+            receive_bytes_max: usize::MAX,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_on_a_connection_that_has_just_closed_is_unsent() {
+        let mut kv = KvClient::new(closed("/etcdserverpb.KV/Put").await);
+        let put = kv.put(PutRequest::default()).await.unwrap_err();
+        let mut watches = WatchClient::new(closed("/etcdserverpb.Watch/Watch").await);
+        let watch = watches.watch(tokio_stream::pending()).await.unwrap_err();
+        for error in [put, watch] {
+            assert_eq!(Failure::below(&error), Some(&Failure::unsent()), "{error}");
+        }
     }
 }
