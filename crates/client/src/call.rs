@@ -232,6 +232,10 @@ impl Client {
             let text = format!("grpc: received message larger than max ({len} vs. {max})");
             return Status::new(Code::ResourceExhausted, text);
         }
+        if lacks_trailers(error) {
+            let text = "server closed the stream without sending trailers";
+            return Status::new(Code::Internal, text);
+        }
         Status::new(code_of(error.code()), error.message())
     }
 
@@ -316,6 +320,13 @@ pub(crate) async fn within<T>(
 
 pub(crate) fn is_unsent(error: &tonic::Status) -> bool {
     Failure::below(error).is_some_and(|failure| !failure.reached)
+}
+
+/// Whether a stream ended without a status, as when a load balancer resets it with `NO_ERROR`. The gRPC
+/// layer only reports that in its text, with a code after which no watch would go on.
+fn lacks_trailers(error: &tonic::Status) -> bool {
+    let text = "protocol error: missing grpc-status trailer";
+    error.message().starts_with(text)
 }
 
 /// The length of a response above the limit, which the gRPC layer only reports in its text.

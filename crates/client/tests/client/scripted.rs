@@ -284,6 +284,11 @@ impl Stream {
         }
     }
 
+    /// Resets the stream, which then has no status.
+    pub(crate) fn reset(mut self, reason: Reason) {
+        self.respond.send_reset(reason);
+    }
+
     /// Drops the connection.
     pub(crate) fn cut(self) {
         self.connection.abort();

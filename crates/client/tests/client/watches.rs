@@ -1,5 +1,6 @@
 //! Tests of watches, over streams that the test controls.
 
+use h2::Reason;
 use tenet_client::kv_proto::{Event, KeyValue};
 use tenet_client::proto::watch_request::RequestUnion;
 use tenet_client::proto::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
@@ -101,6 +102,23 @@ async fn a_watch_goes_on_over_a_new_connection_where_the_old_one_broke() {
     assert_eq!(create(&mut stream, 20).await.start_revision, 12);
     stream.send(&put_at(1, 12));
     assert_eq!(revisions(&mut watch).await, [12]);
+}
+
+#[tokio::test]
+async fn a_watch_goes_on_when_a_load_balancer_resets_its_stream() {
+    for reason in [Reason::CANCEL, Reason::INTERNAL_ERROR, Reason::NO_ERROR] {
+        let mut server = StreamServer::start().await;
+        let client = server.client();
+        let (mut watch, stream) = begin(&mut server, &client, options()).await;
+        stream.reset(reason);
+        let mut stream = tokio::select! {
+            stream = server.stream() => stream,
+            update = watch.next() => panic!("after {reason:?}: {update:?}"),
+        };
+        assert_eq!(create(&mut stream, 20).await.start_revision, 10);
+        stream.send(&put_at(1, 11));
+        assert_eq!(revisions(&mut watch).await, [11]);
+    }
 }
 
 #[tokio::test]
