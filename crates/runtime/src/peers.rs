@@ -33,7 +33,7 @@ use tenet_proto::raftpb::{
     ConfChange, ConfChangeType, Message, MessageType, Snapshot, SnapshotMetadata,
 };
 use tenet_state::{Member, State, Version, added_member_id, promotion_json};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 /// The future of a response.
 pub type ResponseFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -151,15 +151,20 @@ impl Source for SnapshotOnDisk {
     }
 }
 
-/// Sends all pieces, or stops when the receiver is gone.
+/// Sends all pieces, or stops when the receiver is gone. Tells `begun` when the first is sent.
 fn send_all(
     pieces: impl Iterator<Item = Result<Bytes, SnapshotError>>,
     to: &mpsc::Sender<Result<Bytes, String>>,
+    begun: oneshot::Sender<()>,
 ) {
+    let mut begun = Some(begun);
     for piece in pieces {
         let piece = piece.map_err(|error| error.to_string());
         if to.blocking_send(piece).is_err() {
             return;
+        }
+        if let Some(begun) = begun.take() {
+            let _ = begun.send(());
         }
     }
 }
@@ -256,7 +261,7 @@ impl Node {
         make: impl FnOnce(&Snapshot) -> Result<Box<State>, TakeInError> + Send + 'static,
     ) -> Result<(), InstallSnapshotError> {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
-        let (sender, made) = tokio::sync::oneshot::channel();
+        let (sender, made) = oneshot::channel();
         background::spawn("snapshot", move || drop(sender.send(make(&snapshot))))
             .map_err(|_| InstallSnapshotError::Stopped)?;
         let state = made.await.map_err(|_| InstallSnapshotError::Stopped)??;
@@ -268,6 +273,9 @@ impl Node {
     }
 
     /// Starts a snapshot of what this member has applied, for a peer that takes the given form.
+    ///
+    /// Returns once the first piece is there. That takes a pass over the index, for which a peer that
+    /// has been told of the snapshot would not wait.
     ///
     /// # Errors
     /// If the member stops.
@@ -289,13 +297,18 @@ impl Node {
         };
         let (sender, pieces) = mpsc::channel(limits::SNAPSHOT_STEPS_WAITING_MAX);
         let disk = Arc::clone(&self.metrics().disk);
+        let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {
-            Form::Entries => send_all(disk.pressure.paced(EntryStream::new(*export)), &sender),
+            Form::Entries => {
+                let entries = EntryStream::new(*export);
+                send_all(disk.pressure.paced(entries), &sender, begun);
+            }
             Form::File => match SnapshotFile::plan(*export) {
-                Ok(file) => send_all(disk.pressure.paced(file), &sender),
-                Err(error) => drop(sender.blocking_send(Err(error.to_string()))),
+                Ok(file) => send_all(disk.pressure.paced(file), &sender, begun),
+                Err(error) => send_all(std::iter::once(Err(error)), &sender, begun),
             },
         })?;
+        has_begun.await.map_err(|_| ApiError::Stopped)?;
         Ok(OutgoingSnapshot { snapshot, pieces })
     }
 

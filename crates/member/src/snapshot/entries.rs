@@ -7,10 +7,9 @@
 //! entries  kind 2 | ( key length varint | value length varint | key | value ) …
 //! end      kind 3 | number of all entries u64, little-endian
 //! ```
-//! Buckets and entries are in the order of their names and keys, as in a bbolt file. The first
-//! piece is available at once, since no layout has to be computed, and each piece can be processed
-//! as soon as it arrives. Only one chunk is in memory: as many entries as fill a step, or a single
-//! larger one.
+//! Buckets and entries are in the order of their names and keys, as in a bbolt file. No layout
+//! has to be computed, and each piece can be processed as soon as it arrives. Only one chunk is in
+//! memory: as many entries as fill a step, or a single larger one.
 
 use super::SnapshotError;
 use super::walk::{Sink, Walk};

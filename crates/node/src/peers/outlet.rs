@@ -25,6 +25,7 @@ impl PeerTransport for Peers {
         self.runtime.spawn(async move {
             let to = MemberId(message.to);
             let form = transport.snapshot_form(to);
+            tracing::info!("remote-peer-id" = %to, "preparing database snapshot");
             match node.outgoing_snapshot(form).await {
                 Ok(snapshot) => {
                     message.snapshot = Some(Box::new(snapshot.snapshot));

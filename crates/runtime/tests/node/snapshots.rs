@@ -10,6 +10,7 @@ use tenet_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
     LeaseTimeToLiveRequest, PutRequest,
 };
+use tenet_proto::peer::Form;
 use tenet_runtime::{
     AuthInfo, Founder, NewCluster, Node, Options, RestoreTarget, SnapshotStream, start,
 };
@@ -279,5 +280,20 @@ async fn snapshots_that_nobody_reads_do_not_hold_up_writes_and_end_with_their_st
     drop(unread.pop());
     assert!(waiting.await.unwrap() > 300 * 20_000);
     drop(unread);
+    node.stop().await;
+}
+
+/// The peer's timeout runs from then on, and the work before the first piece grows with the store.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_for_a_peer_is_handed_out_only_with_its_first_piece() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = start(&options(dir.path())).unwrap();
+    node.ready().await;
+    write_history(&node).await;
+    for form in [Form::Entries, Form::File].repeat(10) {
+        let mut snapshot = node.outgoing_snapshot(form).await.unwrap();
+        let first = snapshot.pieces.try_recv();
+        assert!(matches!(first, Ok(Ok(_))), "{form:?}: {first:?}");
+    }
     node.stop().await;
 }
