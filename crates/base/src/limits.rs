@@ -104,7 +104,8 @@ pub const PEER_RESPONSE_BYTES_MAX: usize = 100 * 1024 * 1024;
 pub const PEER_IDLE_CONNECTIONS_MAX: usize = 16;
 /// Snapshots that are being received at once.
 pub const PEER_SNAPSHOTS_RECEIVED_MAX: usize = 2;
-/// Time without progress after which sending a snapshot to a member is broken off.
+/// Time without progress after which a snapshot for a member is broken off by its sender, and one of
+/// entries also by its receiver.
 pub const PEER_SNAPSHOT_UNREAD_MS: u64 = 30_000;
 /// Time after which a pause in the data of a snapshot is logged: a member of etcd's gives up after
 /// [`PEER_SILENCE_MS`].

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SILENCE_MS};
+use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SILENCE_MS, PEER_SNAPSHOT_UNREAD_MS};
 use tenet_proto::peer::Form;
 use tokio::time::timeout;
 
@@ -81,8 +81,8 @@ pub(crate) enum ReadError {
     #[error("too many messages are being received at once")]
     Crowded,
     /// The next piece did not arrive in time.
-    #[error("no data for {PEER_SILENCE_MS} ms")]
-    Slow,
+    #[error("no data for {waited_ms} ms")]
+    Slow { waited_ms: u64 },
     /// The connection broke, or the peer did not send HTTP.
     #[error("{0}")]
     Broken(String),
@@ -90,9 +90,13 @@ pub(crate) enum ReadError {
 
 /// The next piece of a body, or `None` at its end.
 pub(crate) async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, ReadError> {
+    next_piece_within(body, PEER_SILENCE_MS).await
+}
+
+async fn next_piece_within(body: &mut Incoming, wait_ms: u64) -> Result<Option<Bytes>, ReadError> {
     loop {
-        match timeout(Duration::from_millis(PEER_SILENCE_MS), body.frame()).await {
-            Err(_) => return Err(ReadError::Slow),
+        match timeout(Duration::from_millis(wait_ms), body.frame()).await {
+            Err(_) => return Err(ReadError::Slow { waited_ms: wait_ms }),
             Ok(None) => return Ok(None),
             Ok(Some(Err(error))) => {
                 return Err(ReadError::Broken(crate::CallError::http(error).to_string()));
@@ -224,9 +228,14 @@ impl Database {
     /// # Errors
     /// If the sender sends nothing for too long, or the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, DatabaseError> {
+        let wait_ms = match self.form {
+            Form::File => PEER_SILENCE_MS,
+            // They are generated while they are sent, and one stall must not waste gigabytes.
+            Form::Entries => PEER_SNAPSHOT_UNREAD_MS,
+        };
         let piece = match self.first.take().filter(|first| !first.is_empty()) {
             Some(first) => Some(first),
-            None => next_piece(&mut self.body)
+            None => next_piece_within(&mut self.body, wait_ms)
                 .await
                 .map_err(|error| DatabaseError {
                     received_bytes: self.received_bytes,

@@ -7,13 +7,16 @@ use prost::Message as _;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tenet_base::MemberId;
+use tenet_base::limits::PEER_SILENCE_MS;
 use tenet_peer::DatabaseStream;
 use tenet_proto::peer::Form;
 use tenet_proto::peer::snapshot::encode_head;
 use tenet_proto::raftpb::{Message, MessageType, Snapshot, SnapshotMetadata};
 use tokio::io::AsyncWriteExt as _;
+use tokio::time::{Sleep, sleep};
 
 const PIECE_BYTES: u64 = 64 * 1024;
 
@@ -295,4 +298,26 @@ async fn a_new_member_that_only_posts_gets_a_stream_of_entries() {
         .send(vec![message(MessageType::HeartbeatResp, new.id, leader.id)]);
     until("the message", || !leader.messages().is_empty()).await;
     assert_eq!(leader.transport.snapshot_form(new.id), Form::Entries);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_of_entries_outlasts_a_stall_of_its_sender() {
+    struct Late(Pin<Box<Sleep>>, DatabaseStream);
+    impl Stream for Late {
+        type Item = Result<Bytes, String>;
+        fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+            ready!(self.0.as_mut().poll(cx));
+            self.1.as_mut().poll_next(cx)
+        }
+    }
+    let (a, b) = pair().await;
+    let stall = Duration::from_millis(PEER_SILENCE_MS + 1_000);
+    let late = Box::pin(Late(Box::pin(sleep(stall)), of("sound")));
+    a.transport
+        .send_snapshot(announced(a.id, b.id, 42), Form::Entries, late);
+    sleep(stall).await;
+    a.until("the report", |seen| !seen.snapshots.is_empty())
+        .await;
+    a.recorder
+        .seen(|seen| assert_eq!(seen.snapshots, [(b.id, true)]));
 }
