@@ -10,7 +10,7 @@ use crate::hash::{Visibility, VisibleRecords};
 use crate::record::bucket_key;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
-use tenet_store::{Place, ReadAhead, ReadError, RecordInfo, Rev};
+use tenet_store::{ReadAhead, ReadError, RecordInfo, Rev};
 
 /// The entries of one view.
 #[derive(Debug)]
@@ -51,14 +51,14 @@ impl View {
 }
 
 impl Export {
-    fn shows(&self, main: i64, place: Place) -> bool {
-        main > self.compacted || self.kept.records().contains(place)
+    fn shows(&self, info: &RecordInfo) -> bool {
+        info.rev.main > self.compacted || self.kept.records().contains(info.place)
     }
 
     /// All entries in revision order, without their values.
     pub(crate) fn infos(&self) -> impl Iterator<Item = RecordInfo> + '_ {
         let infos = self.store.scan_infos(Rev::MIN);
-        infos.filter(|info| self.shows(info.rev.main, info.place))
+        infos.filter(|info| self.shows(info))
     }
 
     /// Calls `see` with the key of each entry and the length of its value. Reads no value.
@@ -88,11 +88,9 @@ impl Export {
     ) -> Result<Option<ExportPosition>, ReadError> {
         let ahead = || self.ahead.lock().unwrap_or_else(PoisonError::into_inner);
         let mut scan = self.store.scan_once(from.0, std::mem::take(&mut *ahead()));
-        while let Some(record) = scan.next() {
+        // Gigabytes may be compacted and not rewritten yet. A peer would not wait while they are read.
+        while let Some(record) = scan.next_wanted(|info| self.shows(info)) {
             let record = record?;
-            if !self.shows(record.rev.main, record.place) {
-                continue;
-            }
             record.verify();
             let (key, len) = bucket_key(record.rev, record.tombstone);
             if see(&key[..len], &record.data).is_break() {

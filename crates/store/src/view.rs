@@ -8,6 +8,8 @@ use std::sync::Arc;
 /// The first and the largest read of a scan. The first is small, since often only a few records are
 /// needed.
 const READ_BYTES: (usize, usize) = (8 * 1024, 256 * 1024);
+/// Bytes of unwanted records in a row that a scan reads, since another read would cost more.
+const GAP_BYTES_MAX: usize = 32 * 1024;
 
 /// A segment in a list, with its first revision close by for searches.
 #[derive(Clone, Debug)]
@@ -233,6 +235,50 @@ impl Scan<'_> {
     pub fn pause(self) -> ReadAhead {
         ReadAhead(self.block.map(|block| (self.number, block)))
     }
+
+    /// The next record that is `wanted`. Others are read only in short gaps between wanted ones, and
+    /// never checked.
+    pub fn next_wanted(
+        &mut self,
+        wanted: impl Fn(&RecordInfo) -> bool,
+    ) -> Option<Result<Record, ReadError>> {
+        loop {
+            let (number, segment) = (self.number, self.view.segment(self.number)?);
+            let rest = self.at..segment.directory().len();
+            let mut infos = rest.map(|at| segment.info(number, at));
+            let Some(first) = infos.find(&wanted) else {
+                self.leave_segment();
+                continue;
+            };
+            self.at = first.place.slot as usize;
+            let ahead = self.block.as_ref();
+            if ahead.is_none_or(|block| !block.range.contains(&self.at)) {
+                let later = infos.map(|info| (info.len, wanted(&info)));
+                self.read_bytes = bytes_worth_reading(first.len, later);
+            }
+            return self.next();
+        }
+    }
+
+    fn leave_segment(&mut self) {
+        (self.number, self.at, self.block) = (self.number + 1, 0, None);
+    }
+}
+
+/// The length of a read from a wanted record on. `later` are the lengths of the records behind it, and
+/// whether they are wanted.
+fn bytes_worth_reading(first_bytes: usize, later: impl Iterator<Item = (usize, bool)>) -> usize {
+    let (mut end, mut wanted_end) = (first_bytes, first_bytes);
+    for (len, is_wanted) in later {
+        if end - wanted_end > GAP_BYTES_MAX || end + len > READ_BYTES.1 {
+            break;
+        }
+        end += len;
+        if is_wanted {
+            wanted_end = end;
+        }
+    }
+    wanted_end
 }
 
 impl Iterator for Scan<'_> {
@@ -242,9 +288,7 @@ impl Iterator for Scan<'_> {
         loop {
             let segment = self.view.segment(self.number)?;
             if self.at == segment.directory().len() {
-                self.number += 1;
-                self.at = 0;
-                self.block = None;
+                self.leave_segment();
                 continue;
             }
             let at = self.at;
@@ -306,8 +350,8 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_pass_in_parts_reads_each_byte_once() {
+    /// Some segments with records of 5,000 bytes.
+    fn stored() -> (View, Vec<Rev>, Arc<Zeros>) {
         let file = Arc::new(Zeros::default());
         let revs = Vec::from_iter((2..602).map(|main| Rev::new(main, 0)));
         let segment = |revs: &[Rev]| {
@@ -323,6 +367,26 @@ mod tests {
             sealed: Arc::new(revs.chunks(140).map(segment).collect()),
             tail: Arc::default(),
         };
+        (view, revs, file)
+    }
+
+    #[test]
+    fn unwanted_records_are_read_only_in_short_gaps() {
+        // Of each so many one is wanted; then so many of the 600 are read.
+        for (each, read) in [(1, 600..=600), (3, 550..=599), (8, 75..=75), (300, 2..=2)] {
+            let (view, mut revs, file) = stored();
+            let mut scan = view.scan_once(Rev::MIN, ReadAhead::default());
+            let found = std::iter::from_fn(|| scan.next_wanted(|info| info.rev.main % each == 0));
+            revs.retain(|rev| rev.main % each == 0);
+            assert_eq!(Vec::from_iter(found.map(|one| one.unwrap().rev)), revs);
+            let records = file.0.load(Ordering::Relaxed) / 5_000;
+            assert!(read.contains(&records), "{records} for one of {each}");
+        }
+    }
+
+    #[test]
+    fn a_pass_in_parts_reads_each_byte_once() {
+        let (view, revs, file) = stored();
         let mut ahead = ReadAhead::default();
         for part in revs.chunks(21) {
             let mut scan = view.scan_once(part[0], ahead);

@@ -2,11 +2,12 @@
 
 use crate::files::{flush, rewrite};
 use bytes::Bytes;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, LeaseId, Rng, Term};
-use tenet_mvcc::{Mvcc, MvccError, View};
+use tenet_mvcc::{ExportPosition, Mvcc, MvccError, View};
 use tenet_proto::etcdserverpb::RangeRequest;
 
 const KEYS: u64 = 2_000;
@@ -157,4 +158,39 @@ fn an_entry_of_the_index_takes_at_most_28_bytes_with_its_key() {
     mvcc.compact(mvcc.revision().0).expect("the first");
     while mvcc.step_maintenance(777) {}
     assert_small(&mvcc);
+}
+
+/// The compacted value is damaged, so a read of it fails.
+#[test]
+fn an_export_does_not_read_what_is_compacted() {
+    let (mut mvcc, mut disk) = (Mvcc::default(), MemoryDisk::default());
+    for value in ["superseded", "newest"] {
+        let mut txn = mvcc.begin();
+        txn.put(&"key".into(), &value.into(), LeaseId(0));
+        txn.end();
+    }
+    mvcc.publish(Index(1), Term(1));
+    let mut job = mvcc.flush(Box::new(std::iter::once("tables".into())), true);
+    while let Some(ops) = job.step().unwrap() {
+        disk.run(ops).unwrap();
+    }
+    for path in Vec::from_iter(disk.paths().cloned()) {
+        let file = disk.contents(&path).unwrap();
+        if let Some(at) = file.windows(10).position(|part| part == b"superseded") {
+            file[at] ^= 1;
+        }
+    }
+    mvcc.finished(job.finish(&disk).unwrap());
+    let exported = |mvcc: &Mvcc| {
+        let (export, mut entries) = (mvcc.views().load().export(), 0);
+        let ended = export.entries(ExportPosition::START, |_, _| {
+            entries += 1;
+            ControlFlow::Continue(())
+        });
+        ended.ok().map(|_| entries)
+    };
+    assert_eq!(exported(&mvcc), None);
+    mvcc.compact(mvcc.revision().0).unwrap();
+    mvcc.publish(Index(2), Term(1));
+    assert_eq!(exported(&mvcc), Some(1));
 }
