@@ -157,7 +157,8 @@ impl Contender {
             .lines()
             .find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER="));
         place.cluster = cluster.unwrap_or_default().replace('"', "");
-        let joining = self.with_flags("--initial-cluster-state=existing");
+        // Its warnings say why it does not catch up.
+        let joining = self.with_flags("--initial-cluster-state=existing --log-level=warn");
         let mut learner = joining.launch(repo, &place, None)?;
         learner.wait_until_ready(self.kind)?;
         Ok(learner)
@@ -183,10 +184,15 @@ impl Contender {
         let endpoint = format!("127.0.0.1:{}", place.client);
         let mut command = pinned(self.core, cgroup.as_ref());
         command.args(&self.command).stdin(Stdio::null());
+        let has_level = self
+            .command
+            .iter()
+            .any(|word| word.starts_with("--log-level"));
         match self.kind {
             Kind::Floor => command.args(["floor", "--threads", "1", "--listen", &endpoint]),
             Kind::Tenet | Kind::Earlier | Kind::Etcd => command
                 .args(flags(place))
+                .args((!has_level).then_some("--log-level=error"))
                 .arg("--data-dir")
                 .arg(folder.join("data")),
             Kind::Other(name) => unreachable!("{name} is started by interop/others"),
@@ -261,7 +267,6 @@ fn flags(place: &Place) -> Vec<String> {
     );
     vec![
         format!("--name={}", place.name),
-        "--log-level=error".into(),
         // A million keys exceed the default quota.
         "--quota-backend-bytes=34359738368".into(),
         format!("--listen-client-urls={client}"),
