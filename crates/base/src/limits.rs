@@ -390,9 +390,6 @@ pub const CHECKPOINT_CHUNK_BYTES_MAX: usize = 1 << 30;
 
 /// Bytes of a snapshot in one message to a client, as in etcd.
 pub const SNAPSHOT_BLOB_BYTES: usize = 32 * 1024;
-/// Bytes of a received snapshot that are written before they are synced. A write of the WAL on the same
-/// disk may have to wait for all of them.
-pub const SNAPSHOT_UNSYNCED_BYTES_MAX: u64 = 1024 * 1024;
 /// Bytes of a snapshot that are produced in one step.
 pub const SNAPSHOT_STEP_BYTES: usize = 8 * SNAPSHOT_BLOB_BYTES;
 /// Such pieces that wait to be sent to a client.

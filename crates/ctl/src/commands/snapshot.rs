@@ -165,7 +165,7 @@ impl Fetched {
     /// wait for one sync of the whole file.
     fn write(&mut self, blob: &[u8]) -> std::io::Result<()> {
         self.file.write_all(blob)?;
-        if self.bytes - self.synced_bytes >= tenet_base::limits::SNAPSHOT_UNSYNCED_BYTES_MAX {
+        if self.bytes - self.synced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
             self.file.sync_data()?;
             // A backup must not push the member's values out of the page cache. An error is harmless.
             let _ = fadvise(&self.file, 0, None, Advice::DontNeed);

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_base::disk::{DRAFT_ENDING, DiskError, Drafts, FilePath, FileReader, Scratch};
-use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, SNAPSHOT_UNSYNCED_BYTES_MAX};
+use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, STORE_UNSYNCED_BYTES_MAX};
 
 /// The number of the next draft. Those of an earlier process are removed at the start.
 static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);
@@ -121,7 +121,7 @@ fn append(file: &File, len_bytes: &mut u64, bytes: &[u8], is_synced: bool) -> io
     let offset = *len_bytes;
     file.write_all_at(bytes, offset)?;
     *len_bytes += bytes.len() as u64;
-    let step = |bytes: u64| bytes / SNAPSHOT_UNSYNCED_BYTES_MAX;
+    let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
     if is_synced && step(*len_bytes) > step(offset) {
         file.sync_data()?;
     }
