@@ -75,13 +75,14 @@ pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
         return render::write(repo);
     }
     for group in &options.groups {
-        let raw = measure_group(repo, &options, group)?;
-        if options.quick {
-            say(&format!("{raw:#}"));
-        } else {
+        measure_group(repo, &options, group, |raw| {
+            if options.quick {
+                say(&format!("{raw:#}"));
+                return Ok(());
+            }
             repo.write(&group.file(), &format!("{raw:#}\n"))?;
-            render::write(repo)?;
-        }
+            render::write(repo)
+        })?;
     }
     Ok(())
 }
@@ -146,8 +147,15 @@ fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
     Ok(options)
 }
 
-/// Runs all rounds of a group, and returns the new contents of its file.
-fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value, Failure> {
+/// Runs all rounds of a group. `keep` gets the new contents of its file after each round, once there
+/// are enough for a median, so that a failed round does not lose them.
+fn measure_group(
+    repo: &Repo,
+    options: &Options,
+    group: &Group,
+    mut keep: impl FnMut(Value) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let machine = measure::machine(repo);
     let bench = Bench::new(&options.bench, options.quick, options.keys);
     let earlier = options.earlier.as_deref();
     let earlier = earlier.filter(|_| group.kinds.contains(&Kind::Earlier));
@@ -186,15 +194,18 @@ fn measure_group(repo: &Repo, options: &Options, group: &Group) -> Result<Value,
                 }));
             }
         }
+        if round == rounds || (round >= ROUNDS_MIN && !options.quick) {
+            keep(json!({
+                "group": group.name,
+                "machine": machine,
+                "rounds": round,
+                "keys": options.keys,
+                "earlier": earlier,
+                "runs": runs,
+            }))?;
+        }
     }
-    Ok(json!({
-        "group": group.name,
-        "machine": measure::machine(repo),
-        "rounds": rounds,
-        "keys": options.keys,
-        "earlier": earlier,
-        "runs": runs,
-    }))
+    Ok(())
 }
 
 /// The contents of a group's file, if rounds are added to it.
@@ -231,6 +242,8 @@ fn order_of(round: u32, contenders: &[Contender]) -> Vec<&Contender> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
     use super::*;
 
     fn parse_line(line: &str) -> Result<Options, String> {
@@ -252,6 +265,26 @@ mod tests {
         assert!(parse_line("--rounds 1 --quick").is_ok());
         assert!(parse_line("--group nonsense").is_err());
         assert_eq!(parse_line("--group million").unwrap().groups.len(), 1);
+    }
+
+    #[test]
+    fn a_failed_round_does_not_lose_those_before_it() {
+        static RUNS: AtomicU32 = AtomicU32::new(0);
+        let group = Group {
+            kinds: &[Kind::Tenet],
+            run: |_, _, _| match RUNS.fetch_add(1, Ordering::Relaxed) {
+                0..4 => Ok(Vec::new()),
+                _ => Err(Failure::Text("the fifth round fails".into())),
+            },
+            ..GROUPS[0]
+        };
+        let mut kept = Vec::new();
+        let ended = measure_group(&Repo::own(), &parse_line("").unwrap(), &group, |raw| {
+            kept.push(raw["rounds"].clone());
+            Ok(())
+        });
+        assert!(ended.is_err());
+        assert_eq!(kept, [3, 4]);
     }
 
     #[test]
