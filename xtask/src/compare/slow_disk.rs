@@ -20,11 +20,11 @@ const VERSIONS: [[&str; 4]; 2] = [
 ];
 
 /// Runs `work` while the server may make so many writes a second.
-pub(super) fn with_slow_disk(
+pub(super) fn with_slow_disk<T>(
     server: &Server,
     writes_per_second: u32,
-    work: impl FnOnce() -> Result<(), Failure>,
-) -> Result<(), Failure> {
+    work: impl FnOnce() -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let process = server.process_id().to_string();
     let limit = || -> std::io::Result<(PathBuf, PathBuf)> {
         let is_mounted = |[root, ..]: &[&str; 4]| Path::new(root).join("cgroup.procs").exists();

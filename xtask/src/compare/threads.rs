@@ -4,6 +4,7 @@
 //! slowest one is the ceiling of a cluster, however many cores it has.
 
 use std::fs;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::Value;
 
@@ -95,7 +96,31 @@ pub(super) fn threads(
             )
         })?;
     }
+    drop(members);
+    measured.push(new_keys(repo, contender, bench, time)?);
     Ok(measured)
+}
+
+/// Creates keys all over the index. It has its own server, since it changes the number of keys.
+fn new_keys(
+    repo: &Repo,
+    contender: &Contender,
+    bench: &Bench,
+    time: &str,
+) -> Result<Measured, Failure> {
+    let members = contender.start_members(repo, 1)?;
+    // So large a space that no key is drawn twice.
+    let put = "put --order random --key-size 24 --key-space-size 1000000000000000 --conns 8 \
+               --clients 4000 --warm-up 0s";
+    let keys = bench.keys(1_000_000).min(1_000_000);
+    bench.run(&members[0], &format!("{put} --val-size 64 --total {keys}"))?;
+    bench.settle();
+    Ok(Measured {
+        scenario: "put of a new key, 1 million keys, 4,000 clients, slow disk",
+        report: with_slow_disk(&members[0], SLOW_DISK_WRITES, || {
+            by_thread(&members, bench, &format!("{put} --duration {time}"), 1.0)
+        })?,
+    })
 }
 
 fn in_cluster(
@@ -121,7 +146,14 @@ fn by_thread(
     responses: f64,
 ) -> Result<Value, Failure> {
     let patience = Patience::USUAL.once_if(bench.quick);
-    patience.measure(|| once_by_thread(members, bench, words, responses))
+    patience.measure(|| once_by_thread(members, bench, &with_own_seed(words), responses))
+}
+
+/// With one seed, all runs would draw the same random keys.
+fn with_own_seed(words: &str) -> String {
+    static SEED: AtomicU64 = AtomicU64::new(1_000);
+    let seed = SEED.fetch_add(1, Ordering::Relaxed);
+    words.replace("--order random", &format!("--order random --seed {seed}"))
 }
 
 fn once_by_thread(
