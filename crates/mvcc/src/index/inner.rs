@@ -217,12 +217,7 @@ pub(super) struct Inner {
 impl Clone for Inner {
     /// Copies the node for the writer, with space for one more child.
     fn clone(&self) -> Self {
-        // An atomic increment waits for its cache miss. These loads have all misses under way at once.
-        let counts = self
-            .children
-            .iter()
-            .map(|child| Arc::strong_count(&child.node));
-        black_box(counts.sum::<usize>() + Arc::strong_count(&self.seps.items));
+        black_box(self.load_counts());
         let mut children = Vec::with_capacity(self.children.len() + 1);
         children.extend_from_slice(&self.children);
         Inner {
@@ -232,7 +227,22 @@ impl Clone for Inner {
     }
 }
 
+impl Drop for Inner {
+    fn drop(&mut self) {
+        black_box(self.load_counts());
+    }
+}
+
 impl Inner {
+    /// Loads the reference counts that a copy or a drop changes. An atomic operation waits for its cache
+    /// miss, whereas these loads have all misses under way at once. The result has no meaning.
+    #[inline]
+    fn load_counts(&self) -> usize {
+        let own = Arc::strong_count(&self.seps.items) + Arc::strong_count(&self.seps.bytes);
+        let nodes = self.children.iter().map(|child| &child.node);
+        own + nodes.map(Arc::strong_count).sum::<usize>()
+    }
+
     /// Builds a node from its children and the separators between them.
     pub(super) fn build<'a>(
         seps: impl Iterator<Item = SepRef<'a>> + Clone,
