@@ -8,9 +8,10 @@ use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path as FilePath;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use ring::digest::{Context, SHA256};
+use tenet_base::limits::{SNAPSHOT_SAVE_STEP_BYTES, STORE_UNSYNCED_BYTES_MAX};
 use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
@@ -134,6 +135,7 @@ struct Fetched {
     file: File,
     bytes: u64,
     synced_bytes: u64,
+    fastest_sync: Duration,
     sum: Context,
     /// The last bytes, which may be the checksum.
     tail: Vec<u8>,
@@ -146,6 +148,7 @@ impl Fetched {
             file,
             bytes: 0,
             synced_bytes: 0,
+            fastest_sync: Duration::MAX,
             sum: Context::new(&SHA256),
             tail: Vec::new(),
             version: String::new(),
@@ -165,8 +168,10 @@ impl Fetched {
     /// wait for one sync of the whole file.
     fn write(&mut self, blob: &[u8]) -> std::io::Result<()> {
         self.file.write_all(blob)?;
-        if self.bytes - self.synced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
+        if self.bytes - self.synced_bytes >= step_bytes(self.fastest_sync) {
+            let began = Instant::now();
             self.file.sync_data()?;
+            self.fastest_sync = self.fastest_sync.min(began.elapsed());
             // A backup must not push the member's values out of the page cache. An error is harmless.
             let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
             self.synced_bytes = self.bytes;
@@ -196,6 +201,13 @@ impl Fetched {
     }
 }
 
+/// The bytes between two syncs. The log of a member waits behind them, so they are few, unless every
+/// sync is so slow that small steps would hold up the backup.
+fn step_bytes(fastest_sync: Duration) -> u64 {
+    let most = STORE_UNSYNCED_BYTES_MAX / SNAPSHOT_SAVE_STEP_BYTES;
+    fastest_sync.as_millis().clamp(1, most.into()) as u64 * SNAPSHOT_SAVE_STEP_BYTES
+}
+
 /// Makes the new name durable. Errors are ignored, as some file systems cannot sync directories.
 fn sync_parent(path: &str) {
     let parent = FilePath::new(path).parent();
@@ -211,4 +223,19 @@ fn not_written(reason: impl std::fmt::Display) -> Failure {
 
 fn interrupted(text: impl Into<String>) -> Failure {
     Failure::new(Exit::Interrupted, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_shrink_on_a_fast_disk_and_stay_large_where_each_sync_is_slow() {
+        // A sync takes a fixed time, and 1 ms for each MB.
+        let settled_kib = |fixed_us: u64| {
+            let sync = |before, _| Duration::from_micros(fixed_us + step_bytes(before) / 1_000);
+            step_bytes((0..5).fold(Duration::MAX, sync)) / 1024
+        };
+        assert_eq!([100, 2_000, 20_000].map(settled_kib), [512, 2_048, 4_096]);
+    }
 }
