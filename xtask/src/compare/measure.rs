@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Read;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -207,4 +208,10 @@ pub(super) fn machine(repo: &Repo) -> Value {
         "day": say("date", &["-u", "+%F"]),
         "commit": say("git", &["rev-parse", "--short=12", "HEAD"]),
     })
+}
+
+/// A seed that no run has had. Runs with the same seed draw the same random keys.
+pub(super) fn new_seed() -> u64 {
+    static SEED: AtomicU64 = AtomicU64::new(1_000);
+    SEED.fetch_add(1, Ordering::Relaxed)
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::measure::Bench;
+use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
 use super::store::{Space, compact, start_again};
@@ -122,10 +122,7 @@ fn probe(
     window: Duration,
 ) -> Result<[Value; 2], Failure> {
     // With the same seed the gets would find what was just put or read.
-    let seed = std::time::UNIX_EPOCH
-        .elapsed()
-        .unwrap_or_default()
-        .as_secs();
+    let seed = new_seed();
     let load = format!("--conns 2 --clients 100 --warm-up 0s --duration {window:?} --seed {seed}");
     let puts = bench.start(server, &format!("put {} --rate 1000 {load}0", space.words))?;
     let gets = bench.start(

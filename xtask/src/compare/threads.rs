@@ -4,11 +4,10 @@
 //! slowest one is the ceiling of a cluster, however many cores it has.
 
 use std::fs;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde_json::Value;
 
-use super::measure::Bench;
+use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, Kind, Server};
 use super::slow_disk::with_slow_disk;
@@ -149,10 +148,9 @@ fn by_thread(
     patience.measure(|| once_by_thread(members, bench, &with_own_seed(words), responses))
 }
 
-/// With one seed, all runs would draw the same random keys.
+/// Adds a new seed to a run with random keys.
 fn with_own_seed(words: &str) -> String {
-    static SEED: AtomicU64 = AtomicU64::new(1_000);
-    let seed = SEED.fetch_add(1, Ordering::Relaxed);
+    let seed = new_seed();
     words.replace("--order random", &format!("--order random --seed {seed}"))
 }
 
