@@ -67,6 +67,14 @@ fn finding(weight: Weight, what: String, remedy: impl Into<String>) -> Option<Fi
 /// All findings, the worst first.
 #[must_use]
 pub fn findings(cluster: &Cluster) -> Vec<Finding> {
+    // Every cluster has a voter, so this list is from a member that has not applied its log.
+    if cluster.voters().next().is_none() {
+        return Vec::from_iter(finding(
+            Weight::Critical,
+            "the member that was asked does not know its cluster yet".to_owned(),
+            "Ask another member. If it stays so, its log says what it waits for.",
+        ));
+    }
     let mut found: Vec<Finding> = Vec::new();
     found.extend(cluster.leader());
     found.extend(cluster.alarms.iter().filter_map(|alarm| {
@@ -529,6 +537,17 @@ mod tests {
     #[test]
     fn a_sound_cluster_has_no_findings() {
         expect(&after(|_| {}), &[]);
+    }
+
+    #[test]
+    fn a_list_without_voters_is_not_counted() {
+        let unknown = ["CRITICAL: the member that was asked does not know its cluster yet"];
+        expect(&after(|cluster| cluster.seen.clear()), &unknown);
+        let only_a_learner = after(|cluster| {
+            cluster.seen.truncate(1);
+            cluster.seen[0].member.is_learner = true;
+        });
+        expect(&only_a_learner, &unknown);
     }
 
     #[test]

@@ -12,6 +12,7 @@ const seats = (letters: string): Seat[] =>
   }));
 
 test.each([
+  ["", "The members are not known"],
   ["L", "No member may fail"],
   ["Lfn", "No member may fail"],
   ["Lff", "One member may fail"],

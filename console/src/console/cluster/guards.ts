@@ -15,6 +15,12 @@ export function tally(members: Seat[]) {
 
 export function verdict(members: Seat[]): { tone: string; title: string; text: string } {
   const { voters, up, quorum, spare } = tally(members);
+  if (voters === 0)
+    return {
+      tone: "bad",
+      title: "The members are not known",
+      text: "This member has not joined its cluster yet.",
+    };
   const text = `${up} of ${plural(voters, "voter")} ${up === 1 ? "answers" : "answer"}, and a write needs ${quorum}.`;
   if (spare < 0) return { tone: "bad", title: "The quorum is lost", text };
   if (!members.some(({ isLeader }) => isLeader)) return { tone: "bad", title: "There is no leader", text };
