@@ -39,6 +39,7 @@ use system::{
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
 };
+use tenet_base::limits::SPACE_AMPLE_BYTES;
 
 /// The part of the data directory that `--wal-dir` moves elsewhere.
 const WAL_DIR: &str = "member/wal";
@@ -80,6 +81,11 @@ pub(crate) struct RealDisk {
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
+    /// With more free space than this, the blocks of a removed file are freed in the background.
+    ample_bytes: Option<u64>,
+    /// Such a file and its directory. It must not shrink before that is synced: a loss of power could
+    /// bring its name back.
+    removed: Option<(File, FilePath)>,
 }
 
 impl RealDisk {
@@ -93,14 +99,18 @@ impl RealDisk {
             sync,
             segment: None,
             only_appends: false,
+            ample_bytes: None,
+            removed: None,
         }
     }
 
-    /// The same disk for a WAL that is repaired, so that it has only zeros behind each write.
+    /// The same disk for a WAL that is repaired, so that it has only zeros behind each write. Nothing
+    /// may read a segment that it removes.
     pub(crate) fn for_appends(self) -> Self {
         RealDisk {
             segment: None,
             only_appends: true,
+            ample_bytes: Some(SPACE_AMPLE_BYTES),
             ..self
         }
     }
@@ -134,15 +144,18 @@ impl RealDisk {
             DiskOp::Write { path, offset, data } => self.file(&path)?.write_all_at(&data, offset),
             DiskOp::SetLen { path, len } => self.file(&path)?.set_len(len),
             DiskOp::SyncData { path } => self.sync_data(&path),
-            DiskOp::SyncDir { path } => self.sync_dir(&path),
+            DiskOp::SyncDir { path } => {
+                self.sync_dir(&path)?;
+                if let Some((file, _)) = self.removed.take_if(|(_, dir)| *dir == path) {
+                    drop(ClosedLater::from(file));
+                }
+                Ok(())
+            }
             DiskOp::Rename { from, to } => self.rename(&from, to),
             DiskOp::Link { from, to } => {
                 fs::hard_link(self.roots.locate(&from), self.roots.locate(&to))
             }
-            DiskOp::Remove { path } => {
-                self.open.remove(&path);
-                ignore_missing(fs::remove_file(self.roots.locate(&path)))
-            }
+            DiskOp::Remove { path } => self.remove(&path),
             DiskOp::RemoveDir { path } => {
                 ignore_missing(fs::remove_dir_all(self.roots.locate(&path)))
             }
@@ -174,6 +187,18 @@ impl RealDisk {
         }
         self.open.insert(path, file);
         Ok(())
+    }
+
+    fn remove(&mut self, path: &FilePath) -> io::Result<()> {
+        self.open.remove(path);
+        let full = self.roots.locate(path);
+        let is_free = |bytes| self.space(path).is_ok_and(|space| space.free_bytes > bytes);
+        if self.ample_bytes.is_some_and(is_free) {
+            // While it is open, only its name goes. Freeing a whole segment can take 40 ms.
+            let file = File::options().write(true).open(&full);
+            self.removed = file.ok().map(|file| (file, path.parent()));
+        }
+        ignore_missing(fs::remove_file(full))
     }
 
     fn file(&mut self, path: &FilePath) -> io::Result<&File> {
@@ -413,6 +438,7 @@ fn parent(path: &Path) -> &Path {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenet_base::limits::WAL_SEGMENT_BYTES;
 
     fn disk(dir: &Path) -> RealDisk {
         let roots = Roots {
@@ -589,6 +615,45 @@ mod tests {
         disk.run(vec![write(4, "ef"), write(6, "g")]).unwrap();
         assert_eq!(disk.read_at(&path, 0, 9).unwrap(), "aBCdefg\0\0");
         assert_eq!(disk.len(&path).unwrap(), Some(8_192));
+    }
+
+    /// Removes a segment, and returns it, still open.
+    fn remove_segment(disk: &mut RealDisk) -> File {
+        let path = FilePath::new(WAL_DIR).join("0.wal");
+        let full = disk.roots.locate(&path);
+        fs::create_dir_all(parent(&full)).unwrap();
+        let file = File::create(&full).unwrap();
+        file.set_len(WAL_SEGMENT_BYTES).unwrap();
+        disk.run(vec![DiskOp::Remove { path }]).unwrap();
+        assert!(!full.exists());
+        file
+    }
+
+    #[test]
+    fn a_segment_is_freed_in_steps_once_its_removal_is_durable() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut disk = disk(dir.path()).for_appends();
+        disk.ample_bytes = disk.ample_bytes.map(|_| 0);
+        let segment = remove_segment(&mut disk);
+        let mut shrinks_after_sync = |dir: &str, patience_ms: u32| {
+            let path = FilePath::new(dir);
+            disk.run(vec![DiskOp::SyncDir { path }]).unwrap();
+            (0..patience_ms).any(|_| {
+                std::thread::sleep(std::time::Duration::from_millis(1));
+                segment.metadata().unwrap().len() < WAL_SEGMENT_BYTES
+            })
+        };
+        assert!(!shrinks_after_sync(MEMBER_DIR, 100));
+        assert!(shrinks_after_sync(WAL_DIR, 30_000));
+    }
+
+    #[test]
+    fn a_segment_is_freed_at_once_if_space_is_short() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut disk = disk(dir.path()).for_appends();
+        disk.ample_bytes = Some(u64::MAX);
+        remove_segment(&mut disk);
+        assert!(disk.removed.is_none());
     }
 
     /// Reserves more than any file may have: reserving all free space would take it from every
