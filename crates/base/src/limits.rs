@@ -289,8 +289,17 @@ pub const STREAM_TURN_MESSAGES: usize = 256;
 /// Different `client-api-version` values that are counted separately; later ones are counted
 /// together.
 pub const CLIENT_VERSIONS_MAX: usize = 64;
-/// File descriptors reserved for the member itself; client connections share the rest.
+/// File descriptors reserved for the member itself; the store and client connections share the rest.
 pub const DESCRIPTORS_RESERVED: u64 = 150;
+/// Bytes of the quota for which the store gets a descriptor: half a file, since old and new files are
+/// open together while a snapshot is sent or received.
+pub const DESCRIPTOR_QUOTA_BYTES: u64 = STORE_FLUSH_BYTES / 2;
+/// At most one in so many descriptors is reserved for the store.
+pub const DESCRIPTORS_STORE_SHARE: u64 = 4;
+/// Connections of each listener beyond those that all share; part of [`DESCRIPTORS_RESERVED`].
+pub const LISTENER_OWN_CONNECTIONS: usize = 8;
+/// Time after which a full listener is logged again.
+pub const CONNECTIONS_LOG_AGAIN_SECONDS: u64 = 30;
 /// Time for a new connection to send its protocol preface.
 pub const CONNECTION_PREFACE_SECONDS: u64 = 120;
 /// Time for an HTTP/1.1 request's headers to arrive.

@@ -20,7 +20,9 @@ use tenet_node::{
 };
 use tenet_runtime::Node;
 use tenet_tls::ServerTls;
-use tenet_transport::{GrpcOptions, ServeOptions, Serving, connections_max};
+use tenet_transport::{
+    GrpcOptions, ServeOptions, Serving, connections_beside_store, connections_max,
+};
 use tokio::time::timeout;
 #[cfg(feature = "web")]
 use {
@@ -251,6 +253,7 @@ fn serve_options(
     connections_max: usize,
     tls: Option<ServerTls>,
 ) -> ServeOptions {
+    let quota_bytes = u64::try_from(config.quota_backend_bytes).ok();
     ServeOptions {
         grpc: GrpcOptions {
             message_bytes_max: config.max_request_bytes + limits::GRPC_OVERHEAD_BYTES,
@@ -259,7 +262,7 @@ fn serve_options(
             keepalive_interval: config.keepalive.interval.unwrap_or_default(),
             keepalive_timeout: config.keepalive.timeout.unwrap_or(Duration::MAX),
         },
-        connections_max,
+        connections_max: connections_beside_store(connections_max, quota_bytes),
         access: config.access.clone(),
         tls,
         collectors: Collectors::default(),

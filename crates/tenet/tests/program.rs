@@ -2,6 +2,8 @@
 
 #[path = "program/audit.rs"]
 mod audit;
+#[path = "program/descriptors.rs"]
+mod descriptors;
 #[path = "program/lab.rs"]
 mod lab;
 #[path = "program/log_level.rs"]

@@ -5,6 +5,7 @@
 //! codes and names that other programs read are etcd's.
 
 mod access;
+mod admission;
 mod grpc;
 mod http;
 mod json;
@@ -14,9 +15,10 @@ mod process;
 mod serve;
 
 pub use access::AccessRules;
+pub use admission::{connections_beside_store, connections_max};
 pub use grpc::GrpcOptions;
 pub use http::health_response;
-pub use listen::{Connection, ListenError, Listener, SocketOptions, connections_max};
+pub use listen::{Connection, ListenError, Listener, SocketOptions};
 pub use pages::{PageBody, PageResponse, Pages};
 pub use process::collect_process;
 pub use serve::{Role, ServeOptions, Serving};

@@ -1,6 +1,5 @@
 //! Listening sockets for etcd's listen URLs, over TCP or Unix sockets, and accepted connections.
 
-use crate::process::descriptors;
 use bytes::Bytes;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -9,7 +8,6 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits;
 use tenet_cli::go::{Url, error_words};
 use tenet_tls::ServerStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -300,25 +298,6 @@ fn listening_inode(table: &str, port: u16) -> Option<&str> {
         let fields: Vec<&str> = line.split_whitespace().collect();
         (fields.len() > 9 && fields[1].ends_with(&suffix) && fields[3] == LISTEN).then(|| fields[9])
     })
-}
-
-/// The maximum number of connections of a client listener: the limit of file descriptors minus
-/// those reserved for internal use.
-///
-/// # Errors
-/// If the limit is not above the reserve. The text is etcd's.
-pub fn connections_max() -> Result<usize, String> {
-    let Some((_, limit)) = descriptors() else {
-        return Ok(usize::MAX);
-    };
-    if limit <= limits::DESCRIPTORS_RESERVED {
-        return Err(format!(
-            "file descriptor limit[{limit}] of etcd process is too low, and should be set higher \
-             than {} to ensure internal usage",
-            limits::DESCRIPTORS_RESERVED
-        ));
-    }
-    Ok(usize::try_from(limit - limits::DESCRIPTORS_RESERVED).unwrap_or(usize::MAX))
 }
 
 impl AsyncRead for Connection {

@@ -7,10 +7,10 @@
 //! - a request line: HTTP/1.1.
 //!
 //! Anything else is closed without a response, as in etcd, and so is a connection that sends
-//! nothing for `CONNECTION_PREFACE_SECONDS`. Each client listener has a maximum number of
-//! connections; further ones wait in the accept queue of the kernel.
+//! nothing for `CONNECTION_PREFACE_SECONDS`.
 
 use crate::access::AccessRules;
+use crate::admission::Admission;
 use crate::grpc::{GrpcOptions, Phase, Server, serve_connection};
 use crate::http::{Http, Surface};
 use crate::json::JsonCalls;
@@ -76,7 +76,7 @@ impl Role {
 pub struct ServeOptions {
     /// Options of gRPC.
     pub grpc: GrpcOptions,
-    /// Maximum number of connections per client listener.
+    /// Maximum number of connections that the listeners share.
     pub connections_max: usize,
     /// The TLS configuration, for listeners with an https URL.
     pub tls: Option<ServerTls>,
@@ -97,7 +97,7 @@ pub struct Serving<B> {
     grpc: Arc<Server<B>>,
     http: Arc<Http<B>>,
     tls: Option<ServerTls>,
-    connections_max: usize,
+    connections: Arc<Semaphore>,
     phase: watch::Sender<Phase>,
     /// Each connection holds a sender, so the channel closes once all connections have ended.
     alive: (mpsc::Sender<()>, mpsc::Receiver<()>),
@@ -127,11 +127,12 @@ impl<B: Backend> Serving<B> {
             options.election_timeout,
             phase.subscribe(),
         ));
+        let connections_max = options.connections_max.min(Semaphore::MAX_PERMITS);
         Serving {
             grpc,
             http: Arc::new(http),
             tls: options.tls,
-            connections_max: options.connections_max,
+            connections: Arc::new(Semaphore::new(connections_max)),
             phase,
             alive: mpsc::channel(1),
         }
@@ -155,11 +156,7 @@ impl<B: Backend> Serving<B> {
             phase: self.phase.subscribe(),
             alive: self.alive.0.clone(),
         };
-        let permits = match role {
-            Role::Metrics => Semaphore::MAX_PERMITS,
-            _ => self.connections_max.min(Semaphore::MAX_PERMITS),
-        };
-        tokio::spawn(acceptor.accept(listener, Arc::new(Semaphore::new(permits))));
+        tokio::spawn(acceptor.accept(listener, Admission::new(self.connections.clone())));
     }
 
     /// Stops accepting connections and calls, and aborts calls that have not ended after `grace`.
@@ -198,14 +195,14 @@ struct Acceptor<B> {
 }
 
 impl<B: Backend> Acceptor<B> {
-    async fn accept(self, listener: Listener, permits: Arc<Semaphore>) {
+    async fn accept(self, listener: Listener, mut admission: Admission) {
         let mut phase = self.phase.clone();
         let mut pause = Duration::ZERO;
         loop {
             let accepted = tokio::select! {
                 biased;
                 _ = phase.wait_for(|phase| *phase > Phase::Serve) => return,
-                accepted = next(&listener, &permits) => accepted,
+                accepted = next(&listener, &mut admission) => accepted,
             };
             let Some((result, permit)) = accepted else {
                 return;
@@ -343,8 +340,8 @@ type Accepted = (
 );
 
 /// Accepts the next connection once the number of connections is below the maximum.
-async fn next(listener: &Listener, permits: &Arc<Semaphore>) -> Option<Accepted> {
-    let permit = permits.clone().acquire_owned().await.ok()?;
+async fn next(listener: &Listener, admission: &mut Admission) -> Option<Accepted> {
+    let permit = admission.permit(&listener.address).await?;
     Some((listener.accept().await, permit))
 }
 
