@@ -375,7 +375,8 @@ pub const SPACE_RESERVE_BYTES: u64 = WAL_SEGMENT_BYTES;
 /// Size of the ballast file, which is removed when there is no space left, in addition to the size
 /// of a flush. An eighth of a small file system.
 pub const BALLAST_BYTES: u64 = 16 * 1024 * 1024;
-/// Free space above which old segments of the WAL are freed in the background: far above the reserve.
+/// Free space above which old indexes and segments of the WAL are freed in the background: far above the
+/// reserve.
 pub const SPACE_AMPLE_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 /// The reserve and the ballast each take at most one part in so many of a file system.
 pub const SPACE_PARTS_MIN: u64 = 8;

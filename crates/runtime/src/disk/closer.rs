@@ -21,24 +21,33 @@ static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
     let (sender, files) = sync_channel(FILES_CLOSING_MAX);
     let closer = thread::Builder::new().name("closer".to_owned());
     // Without the thread, as with a full queue, a file is closed where it is dropped.
-    let close = |closing: Closing| drop(shrink(&closing.file));
     let _ = closer.spawn(move || files.into_iter().for_each(close));
     sender
 });
 
-/// Frees the blocks of a removed file in steps, and rests after each as long as it took: while a disk
-/// discards a gigabyte at once, syncs of the log wait.
+fn close(closing: Closing) {
+    let _ = shrink(&closing.file);
+    with_rest(|| drop(closing));
+}
+
+/// Frees blocks, and rests as long as that took: while a disk discards them, writes of the log wait.
+fn with_rest<T>(free: impl FnOnce() -> T) -> T {
+    let began = Instant::now();
+    let result = free();
+    thread::sleep(began.elapsed());
+    result
+}
+
+/// Frees the blocks of a removed file in steps.
 ///
-/// This fails for the files of the store, which are open only for reading. They are small, and
+/// This fails for the segments of the store, which are open only for reading. They are small, and
 /// another process may still be copying them.
 fn shrink(file: &File) -> io::Result<()> {
     let found = file.metadata()?;
     let mut len = found.len();
     while found.nlink() == 0 && len > STEP_BYTES {
-        let began = Instant::now();
         len -= STEP_BYTES;
-        file.set_len(len)?;
-        thread::sleep(began.elapsed());
+        with_rest(|| file.set_len(len))?;
     }
     Ok(())
 }

@@ -81,9 +81,9 @@ pub(crate) struct RealDisk {
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
-    /// With more free space than this, the blocks of a removed file are freed in the background.
-    ample_bytes: Option<u64>,
-    /// Such a file and its directory. It must not shrink before that is synced: a loss of power could
+    /// With more free space than this, segments of the WAL and indexes are freed in the background.
+    ample_bytes: u64,
+    /// Such a segment and its directory. It must not shrink before that is synced: a loss of power could
     /// bring its name back.
     removed: Option<(File, FilePath)>,
 }
@@ -99,7 +99,7 @@ impl RealDisk {
             sync,
             segment: None,
             only_appends: false,
-            ample_bytes: None,
+            ample_bytes: SPACE_AMPLE_BYTES,
             removed: None,
         }
     }
@@ -110,7 +110,6 @@ impl RealDisk {
         RealDisk {
             segment: None,
             only_appends: true,
-            ample_bytes: Some(SPACE_AMPLE_BYTES),
             ..self
         }
     }
@@ -192,13 +191,21 @@ impl RealDisk {
     fn remove(&mut self, path: &FilePath) -> io::Result<()> {
         self.open.remove(path);
         let full = self.roots.locate(path);
-        let is_free = |bytes| self.space(path).is_ok_and(|space| space.free_bytes > bytes);
-        if self.ample_bytes.is_some_and(is_free) {
+        if is_index(path) && self.has_ample_space(path) {
+            // It may shrink at once: the durable manifest does not name it, and no view reads it.
+            return ignore_missing(remove_large_file(&full));
+        }
+        if self.only_appends && self.has_ample_space(path) {
             // While it is open, only its name goes. Freeing a whole segment can take 40 ms.
             let file = File::options().write(true).open(&full);
             self.removed = file.ok().map(|file| (file, path.parent()));
         }
         ignore_missing(fs::remove_file(full))
+    }
+
+    fn has_ample_space(&self, path: &FilePath) -> bool {
+        let space = self.space(path);
+        space.is_ok_and(|space| space.free_bytes > self.ample_bytes)
     }
 
     fn file(&mut self, path: &FilePath) -> io::Result<&File> {
@@ -217,7 +224,7 @@ impl RealDisk {
         let begin = Instant::now();
         let file = self.file(path)?;
         file.sync_data()?;
-        if path.as_str().ends_with(INDEX_ENDING) {
+        if is_index(path) {
             // The index is not read before the next start. An error is harmless.
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
@@ -395,6 +402,10 @@ impl FileReader for OpenFile {
             Err(error) => Err(disk_error("read", self.path.clone(), &error.into())),
         }
     }
+}
+
+fn is_index(path: &FilePath) -> bool {
+    path.as_str().ends_with(INDEX_ENDING)
 }
 
 fn describe(op: &DiskOp) -> (&'static str, FilePath) {
@@ -617,9 +628,16 @@ mod tests {
         assert_eq!(disk.len(&path).unwrap(), Some(8_192));
     }
 
-    /// Removes a segment, and returns it, still open.
-    fn remove_segment(disk: &mut RealDisk) -> File {
-        let path = FilePath::new(WAL_DIR).join("0.wal");
+    fn shrinks(file: &File, patience_ms: u32) -> bool {
+        (0..patience_ms).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+            file.metadata().unwrap().len() < WAL_SEGMENT_BYTES
+        })
+    }
+
+    /// Makes a large file, removes it, and returns it, still open.
+    fn removed(disk: &mut RealDisk, path: &str) -> File {
+        let path = FilePath::new(path);
         let full = disk.roots.locate(&path);
         fs::create_dir_all(parent(&full)).unwrap();
         let file = File::create(&full).unwrap();
@@ -633,15 +651,12 @@ mod tests {
     fn a_segment_is_freed_in_steps_once_its_removal_is_durable() {
         let dir = tempfile::tempdir().unwrap();
         let mut disk = disk(dir.path()).for_appends();
-        disk.ample_bytes = disk.ample_bytes.map(|_| 0);
-        let segment = remove_segment(&mut disk);
+        disk.ample_bytes = 0;
+        let segment = removed(&mut disk, "member/wal/0.wal");
         let mut shrinks_after_sync = |dir: &str, patience_ms: u32| {
             let path = FilePath::new(dir);
             disk.run(vec![DiskOp::SyncDir { path }]).unwrap();
-            (0..patience_ms).any(|_| {
-                std::thread::sleep(std::time::Duration::from_millis(1));
-                segment.metadata().unwrap().len() < WAL_SEGMENT_BYTES
-            })
+            shrinks(&segment, patience_ms)
         };
         assert!(!shrinks_after_sync(MEMBER_DIR, 100));
         assert!(shrinks_after_sync(WAL_DIR, 30_000));
@@ -651,9 +666,22 @@ mod tests {
     fn a_segment_is_freed_at_once_if_space_is_short() {
         let dir = tempfile::tempdir().unwrap();
         let mut disk = disk(dir.path()).for_appends();
-        disk.ample_bytes = Some(u64::MAX);
-        remove_segment(&mut disk);
+        disk.ample_bytes = u64::MAX;
+        removed(&mut disk, "member/wal/0.wal");
         assert!(disk.removed.is_none());
+    }
+
+    #[test]
+    fn an_old_index_is_freed_in_steps_and_values_stay_readable() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut disk = disk(dir.path());
+        disk.ample_bytes = 0;
+        let values = removed(&mut disk, "store/1.segment");
+        let path = FilePath::new("store");
+        disk.run(vec![DiskOp::SyncDir { path }]).unwrap();
+        assert!(shrinks(&removed(&mut disk, "store/2.index"), 30_000));
+        // The closer works in order.
+        assert!(!shrinks(&values, 1));
     }
 
     /// Reserves more than any file may have: reserving all free space would take it from every
