@@ -11,6 +11,7 @@ mod closer;
 mod pressure;
 mod scratch;
 mod segment;
+mod sync_steps;
 mod system;
 
 pub use closer::remove_large_file;
@@ -32,6 +33,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
+use sync_steps::SyncSteps;
 use system::{
     create_dir, fill, ignore_missing, list, lock, open_without_access_times, read_past_cache,
     reserve,
@@ -78,6 +80,7 @@ pub(crate) struct RealDisk {
     completions: Vec<Completion>,
     metrics: Arc<DiskMetrics>,
     sync: bool,
+    steps: SyncSteps,
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
@@ -97,6 +100,7 @@ impl RealDisk {
             completions: Vec::new(),
             metrics,
             sync,
+            steps: SyncSteps::default(),
             segment: None,
             only_appends: false,
             ample_bytes: SPACE_AMPLE_BYTES,
@@ -140,7 +144,7 @@ impl RealDisk {
             DiskOp::Write { path, offset, data } if path.as_str().starts_with(WAL_DIR) => {
                 self.write_wal(&path, offset, &data)
             }
-            DiskOp::Write { path, offset, data } => self.file(&path)?.write_all_at(&data, offset),
+            DiskOp::Write { path, offset, data } => self.write(&path, offset, &data),
             DiskOp::SetLen { path, len } => self.file(&path)?.set_len(len),
             DiskOp::SyncData { path } => self.sync_data(&path),
             DiskOp::SyncDir { path } => {
@@ -235,9 +239,21 @@ impl RealDisk {
             self.metrics.wal_sync.record(took);
             self.metrics.pressure.synced(now, took);
         } else if tenet_store::is_commit(path) {
-            self.metrics.commit.record(begin.elapsed());
+            let took = begin.elapsed();
+            self.metrics.commit.record(took);
+            self.steps.measured(took);
         }
+        self.steps.synced();
         Ok(())
+    }
+
+    fn write(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {
+        // Before the write, since the caller may sync after it.
+        if offset > 0 && self.steps.is_due() {
+            self.sync_data(path)?;
+        }
+        self.steps.wrote(data.len());
+        self.file(path)?.write_all_at(data, offset)
     }
 
     fn write_wal(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -1,0 +1,72 @@
+//! Decides when a file of the store is synced earlier than the store asks for.
+//!
+//! A sync of the log waits behind the bytes of the store's sync, so these should be few. But where every
+//! sync is slow, small steps would make flushes fall behind. Durability never depends on these syncs.
+
+use std::time::Duration;
+use tenet_base::limits::STORE_SYNC_STEP_BYTES;
+
+/// The bytes since the last sync, and the speed of the disk.
+#[derive(Debug, Default)]
+pub(super) struct SyncSteps {
+    unsynced_bytes: u64,
+    /// How long the sync of a small file takes; at least a millisecond.
+    latency: Option<Duration>,
+}
+
+impl SyncSteps {
+    /// Notes how long the sync of a small file took. One slow sync changes little, since it may have
+    /// waited behind other work.
+    pub(super) fn measured(&mut self, took: Duration) {
+        let most = self.latency.map_or(took, |before| before * 3 / 2);
+        self.latency = Some(took.min(most).max(Duration::from_millis(1)));
+    }
+
+    pub(super) fn wrote(&mut self, bytes: usize) {
+        self.unsynced_bytes += bytes as u64;
+    }
+
+    pub(super) fn synced(&mut self) {
+        self.unsynced_bytes = 0;
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        let steps = u128::from(self.unsynced_bytes / STORE_SYNC_STEP_BYTES);
+        self.latency.is_some_and(|took| steps >= took.as_millis())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
+
+    /// The added syncs between two of the store's own, after small syncs of these durations.
+    fn added_syncs(measured_us: &[u64]) -> usize {
+        const PIECE_BYTES: usize = 256 * 1024;
+        let mut steps = SyncSteps::default();
+        for us in measured_us {
+            steps.measured(Duration::from_micros(*us));
+        }
+        let mut syncs = 0;
+        for _ in (0..STORE_UNSYNCED_BYTES_MAX).step_by(PIECE_BYTES) {
+            if steps.is_due() {
+                steps.synced();
+                syncs += 1;
+            }
+            steps.wrote(PIECE_BYTES);
+        }
+        syncs
+    }
+
+    #[test]
+    fn syncs_are_added_only_while_the_disk_is_known_to_be_fast() {
+        assert_eq!(added_syncs(&[]), 0);
+        assert_eq!(added_syncs(&[0]), 3);
+        assert_eq!(added_syncs(&[2_000]), 1);
+        assert_eq!(added_syncs(&[9_000]), 0);
+        assert_eq!(added_syncs(&[300, 9_000]), 3);
+        assert_eq!(added_syncs(&[300, 9_000, 9_000, 9_000, 9_000]), 0);
+        assert_eq!(added_syncs(&[9_000, 300]), 3);
+    }
+}
