@@ -356,6 +356,8 @@ pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// On a fast disk they are fewer: so many for each millisecond that a sync of a small file takes, and at
 /// least.
 pub const STORE_SYNC_STEP_BYTES: u64 = 1024 * 1024;
+/// They are not fewer while the WAL writes more than this.
+pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
 /// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
 pub const WAL_SYNC_SLOW_MS: u64 = 10;
 /// They then rest so many times as long as their last step took,

@@ -242,6 +242,7 @@ impl RealDisk {
             let took = begin.elapsed();
             self.metrics.commit.record(took);
             self.steps.measured(took);
+            self.steps.logged(begin, self.metrics.wal_bytes.get());
         }
         self.steps.synced();
         Ok(())

@@ -1,10 +1,11 @@
 //! Decides when a file of the store is synced earlier than the store asks for.
 //!
 //! A sync of the log waits behind the bytes of the store's sync, so these should be few. But where every
-//! sync is slow, small steps would make flushes fall behind. Durability never depends on these syncs.
+//! sync is slow, or clients write much, small steps would make flushes fall behind. Durability never
+//! depends on these syncs.
 
-use std::time::Duration;
-use tenet_base::limits::STORE_SYNC_STEP_BYTES;
+use std::time::{Duration, Instant};
+use tenet_base::limits::{STORE_SYNC_STEP_BYTES, WAL_BUSY_BYTES_PER_SECOND};
 
 /// The bytes since the last sync, and the speed of the disk.
 #[derive(Debug, Default)]
@@ -12,6 +13,9 @@ pub(super) struct SyncSteps {
     unsynced_bytes: u64,
     /// How long the sync of a small file takes; at least a millisecond.
     latency: Option<Duration>,
+    /// The last call of [`SyncSteps::logged`].
+    logged: Option<(Instant, u64)>,
+    is_log_busy: bool,
 }
 
 impl SyncSteps {
@@ -20,6 +24,14 @@ impl SyncSteps {
     pub(super) fn measured(&mut self, took: Duration) {
         let most = self.latency.map_or(took, |before| before * 3 / 2);
         self.latency = Some(took.min(most).max(Duration::from_millis(1)));
+    }
+
+    /// Notes the bytes that have been written to the WAL since the start.
+    pub(super) fn logged(&mut self, now: Instant, bytes: u64) {
+        if let Some((then, before)) = self.logged.replace((now, bytes)) {
+            let busy_bytes = (now - then).as_secs_f64() * WAL_BUSY_BYTES_PER_SECOND as f64;
+            self.is_log_busy = (bytes - before) as f64 > busy_bytes;
+        }
     }
 
     pub(super) fn wrote(&mut self, bytes: usize) {
@@ -32,7 +44,7 @@ impl SyncSteps {
 
     pub(super) fn is_due(&self) -> bool {
         let steps = u128::from(self.unsynced_bytes / STORE_SYNC_STEP_BYTES);
-        self.latency.is_some_and(|took| steps >= took.as_millis())
+        !self.is_log_busy && self.latency.is_some_and(|took| steps >= took.as_millis())
     }
 }
 
@@ -57,6 +69,19 @@ mod tests {
             steps.wrote(PIECE_BYTES);
         }
         syncs
+    }
+
+    #[test]
+    fn no_sync_is_added_while_the_log_is_busy() {
+        let (mut steps, start) = (SyncSteps::default(), Instant::now());
+        steps.measured(Duration::ZERO);
+        steps.wrote(STORE_SYNC_STEP_BYTES as usize);
+        let due = [(0, 5), (1, 7), (4, 9)].map(|(second, busy_seconds)| {
+            let now = start + Duration::from_secs(second);
+            steps.logged(now, busy_seconds * WAL_BUSY_BYTES_PER_SECOND);
+            steps.is_due()
+        });
+        assert_eq!(due, [true, false, true]);
     }
 
     #[test]
