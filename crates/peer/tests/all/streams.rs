@@ -141,20 +141,18 @@ async fn a_peer_that_rejects_streams_does_not_change_its_status_with_each_messag
     assert!(counts.disconnected.get() <= 2, "{counts:?}");
     b.knows(&a);
     connected(&a, &b).await;
-    until("the peer", || a.transport.active_since(b.id).is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn broken_streams_are_opened_again() {
     let (a, b) = pair().await;
+    let counts = a.transport.metrics().members()[0].1.clone();
     for round in 0..5 {
+        let before = counts.disconnected.get();
         a.cut();
         b.cut();
-        // Either end may notice first.
-        until("the end of streams or new ones", || {
-            a.transport.streams_to(b.id) < 2 || b.transport.streams_to(a.id) < 2 || round > 0
-        })
-        .await;
+        // New streams may be open before the lack of the old ones can be seen.
+        until("the end", || counts.disconnected.get() > before).await;
         connected(&a, &b).await;
         let before = b.messages().len();
         let sent = append(a.id, b.id, round, 100);
@@ -167,24 +165,22 @@ async fn broken_streams_are_opened_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_is_down_is_unreachable_until_it_is_back() {
-    let a = Member::start(1).await;
-    let away = MemberId(2);
+async fn a_peer_is_unreachable_until_one_of_its_urls_works() {
+    let (a, b) = (Member::start(1).await, Member::start(2).await);
     // A port without a listener that no other process can take meanwhile.
     let held = TcpSocket::new_v4().unwrap();
     held.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = held.local_addr().unwrap();
-    let url = PeerUrl::parse(&format!("http://{address}")).unwrap();
-    let b = Member::start(2).await;
-    a.transport.add_peer(away, &[url, b.url.clone()]);
+    let down = PeerUrl::parse(&format!("http://{}", held.local_addr().unwrap())).unwrap();
+    let urls = [down, b.url.clone()];
+    a.transport.add_peer(b.id, &urls[..1]);
     a.transport
-        .send([message(MessageType::Heartbeat, a.id, away)]);
-    a.until("report", |seen| seen.unreachable.contains(&away))
+        .send([message(MessageType::Heartbeat, a.id, b.id)]);
+    a.until("report", |seen| seen.unreachable.contains(&b.id))
         .await;
-    // Its other URL is tried.
+    assert_eq!(a.transport.active_since(b.id), None);
+    a.transport.update_peer(b.id, &urls);
     b.knows(&a);
     connected(&a, &b).await;
-    assert!(a.transport.active_since(b.id).is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -327,26 +323,30 @@ async fn a_message_that_the_member_cannot_queue_counts_as_a_failure() {
     b.until("the next", |seen| seen.messages.len() == 1).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// On one thread, so that a message whose bytes are counted has been handled.
+#[tokio::test]
 async fn a_paused_peer_gets_and_sends_no_messages() {
+    // More than all heartbeats of the test.
+    const CONTEXT: &[u8] = &[0; 1_000];
     let (a, b) = pair().await;
+    let vote = |from: &Member, to: &Member| Message {
+        context: Bytes::from_static(CONTEXT),
+        ..message(MessageType::Vote, from.id, to.id)
+    };
     b.transport.pause(a.id);
-    a.transport.send([message(MessageType::Vote, a.id, b.id)]);
-    b.transport.send([message(MessageType::Vote, b.id, a.id)]);
+    a.transport.send([vote(&a, &b)]);
+    b.transport.send([vote(&b, &a)]);
     let counts = b.transport.metrics().members()[0].1.clone();
-    // The bytes arrive, but the message is dropped.
-    let before = counts.received_bytes.get();
-    until("bytes", || {
-        counts.received_bytes.get() > before || before > 0
-    })
-    .await;
+    let has_arrived = || counts.received_bytes.get() > CONTEXT.len() as u64;
+    until("bytes", has_arrived).await;
     b.transport.resume(a.id);
-    a.transport
-        .send([message(MessageType::PreVote, a.id, b.id)]);
-    b.until("a message", |seen| !seen.messages.is_empty()).await;
-    let last = b.messages().pop().unwrap();
-    assert_eq!(last.kind(), Some(MessageType::PreVote));
-    assert!(a.messages().is_empty());
+    for (from, to) in [(&a, &b), (&b, &a)] {
+        let sent = [message(MessageType::PreVote, from.id, to.id)];
+        from.transport.send(sent.clone());
+        to.until("a message", |seen| !seen.messages.is_empty())
+            .await;
+        assert_eq!(to.messages(), sent);
+    }
 }
 
 /// A server that responds to every request with these bytes and nothing else. Counts the requests.
@@ -381,8 +381,7 @@ async fn a_stream_without_heartbeats_is_reopened() {
     let (url, count) = canned(head.to_vec()).await;
     let a = Member::start(1).await;
     a.transport.add_peer(MemberId(2), &[url]);
-    until("the two streams", || count.load(Ordering::Relaxed) == 2).await;
-    assert!(a.transport.active_since(MemberId(2)).is_some());
+    until("a stream", || a.transport.active_count() == 1).await;
     until("two more", || count.load(Ordering::Relaxed) >= 4).await;
 }
 

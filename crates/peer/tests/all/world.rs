@@ -295,11 +295,12 @@ pub(crate) async fn pair() -> (Member, Member) {
     (a, b)
 }
 
+/// Waits until each has both streams to the other, and finds it active.
 pub(crate) async fn connected(a: &Member, b: &Member) {
-    until("streams", || {
-        a.transport.streams_to(b.id) == 2 && b.transport.streams_to(a.id) == 2
-    })
-    .await;
+    let reaches = |from: &Member, to: &Member| {
+        from.transport.streams_to(to.id) == 2 && from.transport.active_since(to.id).is_some()
+    };
+    until("streams", || reaches(a, b) && reaches(b, a)).await;
 }
 
 /// Waits for a condition, up to [`PATIENCE`].
