@@ -221,11 +221,10 @@ async fn read(contact: &Contact, kind: Kind, mut body: Incoming) -> End {
         loop {
             match decoder.next() {
                 Ok(None) => break,
-                Ok(Some(message)) => {
-                    if !is_link_heartbeat(&message) && !contact.is_paused() {
-                        take(contact, message, &mut log_limit);
-                    }
-                }
+                Ok(Some(_)) if contact.is_paused() => {}
+                // A post or a snapshot can fail while the streams work, and none may follow it.
+                Ok(Some(message)) if is_link_heartbeat(&message) => contact.status.activate(),
+                Ok(Some(message)) => take(contact, message, &mut log_limit),
                 Err(error) => return error.into(),
             }
         }

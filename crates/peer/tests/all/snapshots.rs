@@ -160,6 +160,19 @@ async fn a_rejected_snapshot_is_reported_as_failed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_peer_whose_streams_work_is_active_again_after_a_failed_snapshot() {
+    let (a, b) = pair().await;
+    // By the second, no stream is still being opened, which would make the peer active.
+    for failed in 1..=2 {
+        a.transport
+            .send_snapshot(announced(a.id, b.id, 42), Form::File, of("unsound"));
+        a.until("the report", |seen| seen.snapshots.len() == failed)
+            .await;
+        until("active peer", || a.transport.active_count() == 1).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_one_snapshot_is_sent_to_a_member_at_a_time() {
     let (a, b) = pair().await;
     b.recorder.full.store(true, Ordering::Relaxed);
