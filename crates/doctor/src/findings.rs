@@ -424,20 +424,18 @@ fn elections(seen: &Seen) -> Option<Finding> {
 }
 
 fn files(seen: &Seen) -> Option<Finding> {
-    let (used, limit) = (
-        seen.page.value("os_fd_used")?,
-        seen.page.value("os_fd_limit")?,
-    );
-    if used < 0.8 * limit {
-        return None;
-    }
+    let near_limit = |metric: &str, what: &str| {
+        let used = seen.page.value(&format!("{metric}_used"))?;
+        let limit = seen.page.value(&format!("{metric}_limit"))?;
+        let name = seen.name();
+        (used >= 0.8 * limit).then(|| format!("{name} uses {used:.0} of {limit:.0} {what}"))
+    };
+    let connections = near_limit("tenet_client_connections", "client connections");
     finding(
         Weight::Warning,
-        format!(
-            "{} uses {used:.0} of {limit:.0} file descriptors",
-            seen.name()
-        ),
-        "Further connections have to wait. Raise the limit (LimitNOFILE= in systemd).",
+        connections.or_else(|| near_limit("os_fd", "file descriptors"))?,
+        "At the limit, new connections wait. Look for a client that leaks them, or raise the limit \
+         of file descriptors (LimitNOFILE= in systemd).",
     )
 }
 
@@ -655,6 +653,10 @@ mod tests {
         expect(
             &with("os_fd_used 900\nos_fd_limit 1000"),
             &["uses 900 of 1000 file descriptors"],
+        );
+        expect(
+            &with("tenet_client_connections_used 600\ntenet_client_connections_limit 640"),
+            &["uses 600 of 640 client connections"],
         );
         let old = "process_start_time_seconds 1000\n\
                    etcd_disk_backend_snapshot_duration_seconds_count 0";

@@ -7,13 +7,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket";
 
 /// How the names of all series begin that a finding depends on.
-const NEEDED: [&str; 8] = [
+const NEEDED: [&str; 9] = [
     SYNC,
     "etcd_disk_backend_snapshot_duration_seconds_count",
     "etcd_server_has_leader",
     "etcd_server_leader_changes_seen_total",
     "os_fd_",
     "process_start_time_seconds",
+    "tenet_client_connections_",
     "tenet_time_seconds",
     "tenet_tls_certificate_days_left",
 ];

@@ -7,6 +7,7 @@
 use crate::process::descriptors;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tenet_api::metrics::{Collectors, Page};
 use tenet_base::limits::{
     CONNECTIONS_LOG_AGAIN_SECONDS, DESCRIPTOR_QUOTA_BYTES, DESCRIPTORS_RESERVED,
     DESCRIPTORS_STORE_SHARE, LISTENER_OWN_CONNECTIONS,
@@ -45,6 +46,26 @@ pub fn connections_beside_store(available: usize, quota_bytes: Option<u64>) -> u
         );
     }
     available - wanted.min(most) as usize
+}
+
+/// The connections that all listeners share. Adds their metrics to `collectors`.
+pub(crate) fn shared_connections(limit: usize, collectors: &mut Collectors) -> Arc<Semaphore> {
+    let limit = limit.min(Semaphore::MAX_PERMITS);
+    let shared = Arc::new(Semaphore::new(limit));
+    let counted = shared.clone();
+    collectors.add(move |page: &mut Page| {
+        page.gauge(
+            "tenet_client_connections_used",
+            "Client connections that count against the limit, and the next one of each listener.",
+            (limit - counted.available_permits()) as f64,
+        );
+        page.gauge(
+            "tenet_client_connections_limit",
+            "Client connections that all listeners share.",
+            limit as f64,
+        );
+    });
+    shared
 }
 
 /// The connections that one listener may accept.

@@ -10,7 +10,7 @@
 //! nothing for `CONNECTION_PREFACE_SECONDS`.
 
 use crate::access::AccessRules;
-use crate::admission::Admission;
+use crate::admission::{Admission, shared_connections};
 use crate::grpc::{GrpcOptions, Phase, Server, serve_connection};
 use crate::http::{Http, Surface};
 use crate::json::JsonCalls;
@@ -105,7 +105,8 @@ pub struct Serving<B> {
 
 impl<B: Backend> Serving<B> {
     /// Creates a transport without listeners. Must be called within a Tokio runtime.
-    pub fn new(front: Front<B>, options: ServeOptions) -> Serving<B> {
+    pub fn new(front: Front<B>, mut options: ServeOptions) -> Serving<B> {
+        let connections = shared_connections(options.connections_max, &mut options.collectors);
         let message_bytes_max = options.grpc.message_bytes_max;
         let json = options
             .json
@@ -127,12 +128,11 @@ impl<B: Backend> Serving<B> {
             options.election_timeout,
             phase.subscribe(),
         ));
-        let connections_max = options.connections_max.min(Semaphore::MAX_PERMITS);
         Serving {
             grpc,
             http: Arc::new(http),
             tls: options.tls,
-            connections: Arc::new(Semaphore::new(connections_max)),
+            connections,
             phase,
             alive: mpsc::channel(1),
         }

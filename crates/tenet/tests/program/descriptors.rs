@@ -1,6 +1,6 @@
 //! Tests of a member whose clients would take all of its file descriptors.
 
-use super::{PATIENCE, ctl, start_etcd};
+use super::{PATIENCE, ctl, get, start_etcd};
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::process::Command;
@@ -18,14 +18,14 @@ fn limited(command: &Command) -> Command {
 }
 
 /// Opens connections that stay open after one request.
-fn leak(address: &str) -> Vec<TcpStream> {
+fn leak(address: &str, count: usize) -> Vec<TcpStream> {
     let connect = |_| {
         let mut stream = TcpStream::connect(address).expect("it listens");
         let request = b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
         stream.write_all(request).expect("sent");
         stream
     };
-    (0..DESCRIPTORS * 5 / 8).map(connect).collect()
+    (0..count).map(connect).collect()
 }
 
 #[test]
@@ -41,7 +41,8 @@ fn leaked_connections_leave_descriptors_for_files_and_for_other_listeners() {
     });
     let metrics = lines.iter().find(|line| line["msg"] == "serving metrics");
     let metrics = metrics.and_then(|line| line["address"].as_str()?.strip_prefix("http://"));
-    let leaked = [&address, metrics.expect("an address")].map(leak);
+    let addresses = [&address, metrics.expect("an address")];
+    let leaked = addresses.map(|address| leak(address, DESCRIPTORS * 5 / 8));
 
     let began = Instant::now();
     loop {
@@ -57,4 +58,20 @@ fn leaked_connections_leave_descriptors_for_files_and_for_other_listeners() {
     assert!(ctl(&socket, &["defrag", "--command-timeout=60s"]));
     drop(leaked);
     assert!(ctl(&address, &["get", "key"]));
+}
+
+#[test]
+fn the_metrics_show_how_many_connections_are_left_beside_the_store() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (_child, address, _) = start_etcd(&dir, |command| *command = limited(command));
+    let _leaked = leak(&address, 70);
+    let page = get(&address, "/metrics");
+    let value = |name: &str| {
+        let found = page.lines().find_map(|line| line.strip_prefix(name));
+        found.and_then(|text| text.trim().parse::<usize>().ok())
+    };
+    // 150 descriptors are the member's, and a quarter of the rest the store's.
+    assert_eq!(value("tenet_client_connections_limit"), Some(80));
+    let used = value("tenet_client_connections_used");
+    assert!(matches!(used, Some(71..80)), "{used:?}");
 }
