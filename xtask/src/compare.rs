@@ -7,6 +7,7 @@
 //! The results are kept as JSON in `docs/benchmarks/`, and `docs/benchmarks.md` is generated only
 //! from those files.
 
+mod bare_disk;
 mod costs;
 mod earlier;
 mod measure;
@@ -45,8 +46,9 @@ usage: cargo xtask compare [options]
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
                   cluster-leases, store, short, big-reads, many, stalls, users, json, costs,
-                  tracing, threads or others; store, short, many, stalls and threads need root, for
-                  cgroups and cold files, stalls 40 GB of disk, and others Go and Maven
+                  tracing, threads, others or bare-disk; store, short, many, stalls and threads need
+                  root, for cgroups and cold files, stalls 40 GB of disk, bare-disk 14 GB, and
+                  others Go and Maven
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in the groups store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed

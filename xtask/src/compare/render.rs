@@ -230,6 +230,7 @@ fn section(raw: &Value) -> String {
         Some("tracing") => costs_table(TRACING, raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
+        Some("bare-disk") => bare_disk_table(raw),
         Some("others") => others_table(raw),
         _ => servers_table(raw),
     };
@@ -305,6 +306,18 @@ fn others_table(raw: &Value) -> String {
             let cells = cells.join(" | ");
             let _ = writeln!(text, "| {scenario} | {} | {cells} |", figure.name);
         }
+    }
+    text
+}
+
+fn bare_disk_table(raw: &Value) -> String {
+    let figures = [&P99, &P999, &STEAL];
+    let names = figures.map(|figure| figure.name).join(" | ");
+    let mut text = super::bare_disk::METHOD.to_owned();
+    let _ = writeln!(text, "| scenario | {names} |\n|---|---|---|---|");
+    for (scenario, runs) in by_scenario(raw) {
+        let cells = figures.map(|figure| cell(spread_of(figure, &runs, Kind::Tenet.name())));
+        let _ = writeln!(text, "| {scenario} | {} |", cells.join(" | "));
     }
     text
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{costs, others, stalls, store, threads, users};
+use super::{bare_disk, costs, others, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -113,6 +113,12 @@ pub(super) const GROUPS: &[Group] = &[
         name: "others",
         kinds: &others::KINDS,
         run: others::others,
+    },
+    Group {
+        name: "bare-disk",
+        // One turn in each round. The server is not started.
+        kinds: &[Kind::Tenet],
+        run: bare_disk::bare_disk,
     },
     // Last: it needs the most time and disk, and a group that fails ends the run.
     Group {

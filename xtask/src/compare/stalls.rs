@@ -21,7 +21,8 @@ pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 `steal` is the CPU time that the host of the virtual machine took in that window.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core.
-Both write more than 10 GB. After so much, a virtual disk may hold back every request for most of a second, whichever program has written it.
+Both write more than 10 GB; [bare-disk](#bare-disk) shows what that does to the disk without a server.
+`defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
 
@@ -100,7 +101,7 @@ fn beside(
 }
 
 /// The worst window. Errors are worse than any delay.
-fn worst(windows: Vec<Value>) -> Value {
+pub(super) fn worst(windows: Vec<Value>) -> Value {
     let errors = |report: &Value| report["errors"].as_object().map_or(0, serde_json::Map::len);
     let delay = |report: &Value| report["latency_us"]["p99.9"].as_f64().unwrap_or(0.0);
     let worse = |a: &Value, b: &Value| {
