@@ -1,17 +1,16 @@
 //! Threads for long work that no write or read waits for. They get less CPU time than the others.
 
-use nix::unistd::gettid;
-use rustix::process::{Pid, setpriority_process};
+use rustix::process::nice;
 use tenet_proto::ApiError;
 use tokio::runtime::Handle;
 
-/// Their niceness. Under contention such a thread gets about a third of a normal thread's CPU share.
+/// Added to the niceness of the server. Under contention such a thread gets about a third of a normal
+/// thread's CPU share.
 const NICE: i32 = 5;
 
-/// Lowers the priority of this thread for good.
+/// Lowers the priority of this thread for good. On Linux each thread has its own.
 pub(crate) fn lower_priority() {
-    let thread = Pid::from_raw(gettid().as_raw());
-    if let Err(error) = setpriority_process(thread, NICE) {
+    if let Err(error) = nice(NICE) {
         let name = std::thread::current().name().map(str::to_owned);
         tracing::warn!(thread = name, %error, "failed to lower the priority of a thread");
     }
@@ -34,4 +33,23 @@ pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<
         tracing::error!(thread = name, %error, "failed to start a thread");
         ApiError::Stopped
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::process::getpriority_process;
+
+    #[test]
+    fn priority_is_lowered_from_that_of_the_server_and_for_one_thread() {
+        let niceness = || getpriority_process(None).unwrap();
+        let own = niceness();
+        let thread = std::thread::spawn(move || {
+            let server = nice(2).unwrap();
+            lower_priority();
+            assert_eq!(niceness(), (server + NICE).min(19));
+        });
+        thread.join().unwrap();
+        assert_eq!(niceness(), own);
+    }
 }

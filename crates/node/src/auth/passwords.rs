@@ -24,7 +24,7 @@ use tokio::sync::{oneshot, watch};
 const RIGHT_FOR: Duration = Duration::from_secs(60);
 /// How long a wrong password is rejected without a check.
 const WRONG_FOR: Duration = Duration::from_secs(10);
-/// Niceness of [`Priority::Low`]: a tenth of the share of others on a busy machine.
+/// Niceness that [`Priority::Low`] adds: a tenth of the share of others on a busy machine.
 const NICENESS: i32 = 10;
 /// Each priority gets half of the cores, rounded up.
 const CORES_PER_THREAD: usize = 2;
@@ -233,9 +233,8 @@ fn start_workers(priority: Priority) -> SyncSender<Job> {
 }
 
 fn work(jobs: &Mutex<Receiver<Job>>, priority: Priority) {
-    let thread = rustix::thread::gettid();
     if priority == Priority::Low
-        && let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS)
+        && let Err(error) = rustix::process::nice(NICENESS)
     {
         tracing::debug!(%error, "failed to lower the priority of the thread for passwords");
     }
@@ -257,7 +256,8 @@ mod tests {
     async fn only_low_priority_gives_way_to_other_threads() {
         let niceness = || rustix::process::getpriority_process(None).unwrap();
         let passwords = Passwords::new(4);
-        assert!(passwords.run_at(Low, niceness).await.unwrap() >= NICENESS);
+        let low = (rustix::process::nice(2).unwrap() + NICENESS).min(19);
+        assert_eq!(passwords.run_at(Low, niceness).await, Ok(low));
         assert_eq!(passwords.run(niceness).await, Ok(niceness()));
     }
 
