@@ -15,7 +15,7 @@ use tenet_peer::DatabaseStream;
 use tenet_proto::peer::Form;
 use tenet_proto::peer::snapshot::encode_head;
 use tenet_proto::raftpb::{Message, MessageType, Snapshot, SnapshotMetadata};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Sleep, sleep};
 
 const PIECE_BYTES: u64 = 64 * 1024;
@@ -333,4 +333,31 @@ async fn a_stream_of_entries_outlasts_a_stall_of_its_sender() {
         .await;
     a.recorder
         .seen(|seen| assert_eq!(seen.snapshots, [(b.id, true)]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_of_entries_that_stays_silent_is_rejected() {
+    let member = Member::start(1).await;
+    let mut names = headers("2", "");
+    names.push(("Content-Type".into(), Form::Entries.content_type().into()));
+    let head = encode_head(&announced(MemberId(2), MemberId(1), 42));
+    let whole = request(
+        "POST",
+        "/raft/snapshot",
+        &names,
+        &[&head[..], b"entries"].concat(),
+    );
+    let (mut sender, socket) = tokio::io::duplex(64 * 1024);
+    sender.write_all(&whole[..whole.len() - 1]).await.unwrap();
+    member
+        .transport
+        .server(None)
+        .serve(socket, "sender", None)
+        .await;
+    let mut response = String::new();
+    sender.read_to_string(&mut response).await.unwrap();
+    assert!(
+        response.ends_with("(after 6 bytes: no data for 30000 ms)\n"),
+        "{response}"
+    );
 }
