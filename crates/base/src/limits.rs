@@ -32,6 +32,10 @@ pub const LOG_MEMORY_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The same on a leader while a follower receives a snapshot and the entries after it.
 pub const LOG_CATCH_UP_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
+/// Applied batches that wait for a worker to complete their waiters and free their requests. The applier
+/// does that itself for further ones.
+pub const BATCHES_HANDED_OVER_MAX: usize = 64;
+
 /// Entries applied between two truncations of the log (`--snapshot-count`).
 pub const SNAPSHOT_COUNT: u64 = 10_000;
 /// Entries kept behind the truncation point for slow followers (`--snapshot-catchup-entries`).
@@ -79,6 +83,9 @@ pub const PEER_POSTS_MAX: usize = 4;
 pub const PEER_CHUNK_BYTES: usize = 128 * 1024;
 /// Time after which an idle stream sends a heartbeat.
 pub const PEER_HEARTBEAT_MS: u64 = 1_666;
+/// Threads for the connections between members, if there are as many cores: one for each peer in a
+/// cluster of five.
+pub const PEER_THREADS_MAX: usize = 4;
 /// Silence after which a connection between members is closed.
 pub const PEER_SILENCE_MS: u64 = 5_000;
 /// Time between two attempts to open a stream.

@@ -197,8 +197,8 @@ impl Outgoing {
                 Kind::Append => self.encoder.encode(&next, &mut self.out),
             }
         }
-        // A follower that catches up gets megabytes at once, and calls would wait for all of them. Only
-        // appends can pause: Raft limits how many are queued meanwhile.
+        // A follower that catches up gets megabytes at once, and other peers would wait for all of them.
+        // Only appends can pause: Raft limits how many are queued meanwhile.
         if self.link.kind == Kind::Append && !self.queue.is_empty() {
             self.pause = Some(tokio::spawn(yield_now()));
         }

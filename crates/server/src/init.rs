@@ -1,13 +1,14 @@
-//! Interaction with the init system and the kernel: readiness, signals and the file descriptor
-//! limit.
+//! Interaction with the init system and the kernel: readiness, signals, threads and the file
+//! descriptor limit.
 
 use crate::log;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use tenet_base::limits::PEER_THREADS_MAX;
 use tenet_cli::log::{Entry, Level};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Notifies systemd that clients are served, and logs it.
@@ -38,9 +39,21 @@ fn notify_ready() -> io::Result<()> {
 /// Prepares the process for many connections, and starts its threads.
 pub(crate) fn runtime() -> Result<Runtime, String> {
     raise_descriptor_limit();
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build();
+    start(&mut Builder::new_multi_thread())
+}
+
+/// Starts the threads for connections between members. On the workers of an overloaded member, each
+/// message of Raft would wait for all calls of its clients: the writes of the whole cluster would stall,
+/// and a leader would lose its term.
+pub(crate) fn peer_runtime() -> Result<Runtime, String> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(cores.min(PEER_THREADS_MAX));
+    start(builder.thread_name("peers"))
+}
+
+fn start(builder: &mut Builder) -> Result<Runtime, String> {
+    let runtime = builder.enable_all().build();
     runtime.map_err(|error| format!("failed to start threads: {error}"))
 }
 

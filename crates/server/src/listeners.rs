@@ -9,6 +9,7 @@ use tenet_cli::log::{Entry, Level};
 use tenet_node::{LocalMember, Peers};
 use tenet_peer::PeerServer;
 use tenet_transport::{ListenError, Listener, Role, Serving, SocketOptions};
+use tokio::runtime::Handle;
 
 /// Pause after a connection from a peer could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -32,12 +33,17 @@ impl Listeners {
     ///
     /// # Errors
     /// The log entries of a failed start, with the process that uses the port, if it is known.
-    pub(crate) fn open(config: &ServerConfig) -> Result<Listeners, Vec<Entry>> {
+    pub(crate) fn open(
+        config: &ServerConfig,
+        peer_runtime: &Handle,
+    ) -> Result<Listeners, Vec<Entry>> {
         let failed = |error: ListenError| failure(config, &error);
         let opened = open_for_clients(config).map_err(failed)?;
         let (metrics, clients) = opened
             .into_iter()
             .partition(|opened| opened.role == Role::Metrics);
+        // A socket is polled by the runtime within which it was opened.
+        let _within = peer_runtime.enter();
         Ok(Listeners {
             clients,
             metrics,

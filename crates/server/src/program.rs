@@ -10,6 +10,7 @@ use crate::running::{Ending, Running};
 use crate::srv;
 use std::process::ExitCode;
 use tenet_cli::log::{Entry, Level};
+use tokio::runtime::Handle;
 
 /// The message that etcd logs for any failed start.
 const START_FAILED: &str = "discovery failed";
@@ -31,16 +32,7 @@ pub fn main(args: Vec<String>, called_as: &str) -> ExitCode {
         log::write(&Entry::new(Level::Fatal, START_FAILED).with("error", error));
         return ExitCode::FAILURE;
     }
-    let runtime = init::runtime();
-    let ended = match &runtime {
-        Ok(runtime) => runtime.block_on(run(&config, shows_banner)),
-        Err(error) => Err(config.start_failure(error)),
-    };
-    if let Ok(runtime) = runtime {
-        // Tasks that still run have exceeded their timeout.
-        runtime.shutdown_background();
-    }
-    match ended {
+    match run_on_threads(&config, shows_banner) {
         Ok(Ending::Signal(signal)) => init::end_by(signal),
         Ok(Ending::Removed) => {}
         Err(entries) => {
@@ -74,19 +66,34 @@ fn open_log(config: &ServerConfig, shows_banner: bool) -> Result<(), String> {
     Ok(())
 }
 
+fn run_on_threads(config: &ServerConfig, shows_banner: bool) -> Result<Ending, Vec<Entry>> {
+    let failed = |error: String| config.start_failure(&error);
+    let runtime = init::runtime().map_err(failed)?;
+    let peer_runtime = init::peer_runtime().map_err(failed)?;
+    let ended = runtime.block_on(run(config, peer_runtime.handle(), shows_banner));
+    // Tasks that still run have exceeded their timeout.
+    runtime.shutdown_background();
+    peer_runtime.shutdown_background();
+    ended
+}
+
 /// Serves until a signal arrives or the member is removed from its cluster.
-async fn run(config: &ServerConfig, shows_banner: bool) -> Result<Ending, Vec<Entry>> {
+async fn run(
+    config: &ServerConfig,
+    peer_runtime: &Handle,
+    shows_banner: bool,
+) -> Result<Ending, Vec<Entry>> {
     let signals = Signals::catch();
     let mut signals = signals.map_err(|error| config.start_failure(&error.to_string()))?;
     // Listen before starting the member, so that a failure leaves no data directory behind.
-    let listeners = Listeners::open(config)?;
+    let listeners = Listeners::open(config, peer_runtime)?;
     let discovered = srv::discover(config).await?;
     let config = discovered.as_ref().unwrap_or(config);
     if config.enable_pprof {
         // Before the index is loaded, which is most of the memory.
         tenet_heap::start();
     }
-    let mut running = Running::start(config, listeners).await?;
+    let mut running = Running::start(config, listeners, peer_runtime).await?;
     let ending = match running.ready(&mut signals).await? {
         Some(ending) => ending,
         None => {

@@ -23,6 +23,7 @@ use tenet_tls::ServerTls;
 use tenet_transport::{
     GrpcOptions, ServeOptions, Serving, connections_beside_store, connections_max,
 };
+use tokio::runtime::Handle;
 use tokio::time::timeout;
 #[cfg(feature = "web")]
 use {
@@ -59,6 +60,7 @@ impl<'a> Running<'a> {
     pub(crate) async fn start(
         config: &'a ServerConfig,
         listeners: Listeners,
+        peer_runtime: &Handle,
     ) -> Result<Running<'a>, Vec<Entry>> {
         let failed = |error: String| config.start_failure(&error);
         let connections_max = connections_max().map_err(failed)?;
@@ -70,8 +72,12 @@ impl<'a> Running<'a> {
         let started = member::start(config, &peer_tls).await?;
         let node = started.node.clone();
         let settings = peer_settings(config, started, peer_tls, Arc::clone(&authenticator));
-        let peers = Peers::start(&node, settings).map_err(failed)?;
-        listeners::serve_peers(config, &peers, listeners.peers);
+        let peers = {
+            let _within = peer_runtime.enter();
+            let peers = Peers::start(&node, settings).map_err(failed)?;
+            listeners::serve_peers(config, &peers, listeners.peers);
+            peers
+        };
         log_member(config, &node);
         let (audit, audit_log) = open_audit(config).map_err(failed)?.unzip();
         let spans = config.tracing.as_ref().map(Spans::open).transpose();
@@ -311,4 +317,73 @@ fn log_member(config: &ServerConfig, node: &Node) {
         .into_iter()
         .fold(entry, |entry, (name, urls)| entry.with(name, texts(urls)));
     log::write(&entry);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{self, Invocation};
+    use std::path::Path;
+    use tenet_proto::etcdserverpb::LeaseGrantRequest;
+    use tokio::runtime::{Builder, Runtime};
+
+    /// The configuration of member `a` or `b`.
+    fn config(folder: &Path, name: &str) -> ServerConfig {
+        let url = |name: &str, side: &str| format!("unix://{}/{name}.{side}", folder.display());
+        let (peer, client) = (url(name, "peer"), url(name, "client"));
+        let args = vec![
+            format!("--name={name}"),
+            format!("--data-dir={}", folder.join(name).display()),
+            format!("--listen-peer-urls={peer}"),
+            format!("--initial-advertise-peer-urls={peer}"),
+            format!("--listen-client-urls={client}"),
+            format!("--advertise-client-urls={client}"),
+            format!(
+                "--initial-cluster=a={},b={}",
+                url("a", "peer"),
+                url("b", "peer")
+            ),
+        ];
+        let mut invocation = Invocation::of_process(args);
+        invocation.variables.clear();
+        config::load(&invocation).unwrap()
+    }
+
+    async fn start<'a>(config: &'a ServerConfig, peer_runtime: &Runtime) -> Running<'a> {
+        let listeners = Listeners::open(config, peer_runtime.handle()).unwrap();
+        let running = Running::start(config, listeners, peer_runtime.handle()).await;
+        running.inspect(|running| running.node.take_part()).unwrap()
+    }
+
+    #[test]
+    fn a_member_whose_workers_have_no_time_accepts_peers_and_replicates() {
+        let folder = tempfile::tempdir().unwrap();
+        let [a, b] = ["a", "b"].map(|name| config(folder.path(), name));
+        let peer_runtime = init::peer_runtime().unwrap();
+        // Such workers run only within `block_on`.
+        let workers = || Builder::new_current_thread().enable_all().build().unwrap();
+        let (stuck, free) = (workers(), workers());
+        let a = stuck.block_on(start(&a, &peer_runtime));
+        free.block_on(async {
+            let b = start(&b, &peer_runtime).await;
+            let written = timeout(Duration::from_secs(60), async {
+                b.node.ready().await;
+                // A slow machine may hold an election meanwhile.
+                while b
+                    .node
+                    .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
+                    .await
+                    .is_err()
+                {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+            });
+            let written = written.await;
+            for member in [a, b] {
+                member.node.stop().await;
+                member.peers.disconnect();
+            }
+            written.expect("two members make a quorum");
+        });
+    }
 }
