@@ -114,6 +114,8 @@ const PER_KEY_AGAIN: Figure = finding(
 const STEAL: Figure = finding("steal, %", "/findings/steal_percent");
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
 
+const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
+
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
 const GENERATOR: Figure = finding("load generator busy, %", "/findings/generator_busy_percent");
@@ -158,6 +160,8 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.contains("is revoked") => &[REVOKE, P999, SLOWEST],
         scenario if scenario.contains("leases end") => &[GONE, P99, P999, SLOWEST],
         scenario if scenario.contains("kept alive") => &[LOST, CPU, P99],
+        scenario if scenario.starts_with("lists of") => &[THROUGHPUT],
+        scenario if scenario.starts_with("puts beside lists") => &[P50, P99, ELECTIONS],
         scenario if scenario.starts_with("pages") => &[P50, P999, SLOWEST],
         scenario if scenario.ends_with("1 client") => &[P50, P99, CPU],
         scenario if scenario.contains("with JSON") => &[CPU, JSON_COST, THROUGHPUT, P50, P99],
@@ -194,7 +198,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `cluster`, `threads` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `cluster`, `overload`, `threads` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
@@ -230,6 +234,7 @@ fn section(raw: &Value) -> String {
         Some("tracing") => costs_table(TRACING, raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
+        Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("bare-disk") => bare_disk_table(raw),
         Some("others") => others_table(raw),
         _ => servers_table(raw),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{bare_disk, costs, others, stalls, store, threads, users};
+use super::{bare_disk, costs, others, overload, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -63,6 +63,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "cluster-leases",
         kinds: BOTH,
         run: cluster_leases,
+    },
+    Group {
+        name: "overload",
+        kinds: BOTH,
+        run: overload::overload,
     },
     Group {
         name: "store",

@@ -347,6 +347,12 @@ impl Server {
             .unwrap_or(f64::NAN)
     }
 
+    /// The leader changes that it has seen so far.
+    pub(super) fn leader_changes(&self) -> f64 {
+        self.metric("etcd_server_leader_changes_seen_total")
+            .unwrap_or(f64::NAN)
+    }
+
     pub(super) fn is_leader(&self) -> bool {
         self.metric("etcd_server_is_leader")
             .is_some_and(|is| is > 0.0)
