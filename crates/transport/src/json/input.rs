@@ -4,6 +4,8 @@ use super::{body_bytes_max, too_long};
 use crate::grpc::{Incoming, Received, too_large};
 use bytes::Bytes;
 use http_body::Body;
+use http_body_util::BodyExt as _;
+use http_body_util::combinators::UnsyncBoxBody;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tenet_api::Status;
@@ -11,18 +13,19 @@ use tenet_api::json::{Form, Requests};
 use tenet_proto::Code;
 
 /// The client's messages.
-pub(super) struct Input<D> {
-    source: Source<D>,
+pub(super) struct Input {
+    source: Source,
     message_bytes_max: usize,
 }
 
-enum Source<D> {
+enum Source {
     /// One message, which has arrived.
     Only(Bytes),
     /// The messages of a body that is arriving.
     Stream {
         requests: Requests,
-        body: D,
+        /// Boxed, or else all methods would be compiled again for each kind of body.
+        body: UnsyncBoxBody<Bytes, ()>,
         has_ended: bool,
         /// Whether the first message is the only one.
         is_single: bool,
@@ -31,9 +34,9 @@ enum Source<D> {
     End,
 }
 
-impl<D> Input<D> {
+impl Input {
     /// A single message, as protobuf.
-    pub(super) fn only(message: Bytes, message_bytes_max: usize) -> Input<D> {
+    pub(super) fn only(message: Bytes, message_bytes_max: usize) -> Input {
         Input {
             source: Source::Only(message),
             message_bytes_max,
@@ -43,14 +46,14 @@ impl<D> Input<D> {
     /// The messages in a body, or only the first.
     pub(super) fn stream(
         form: &'static Form,
-        body: D,
+        body: impl Body<Data = Bytes> + Send + 'static,
         is_single: bool,
         message_bytes_max: usize,
-    ) -> Input<D> {
+    ) -> Input {
         Input {
             source: Source::Stream {
                 requests: Requests::new(form),
-                body,
+                body: body.map_err(drop).boxed_unsync(),
                 has_ended: false,
                 is_single,
             },
@@ -66,7 +69,7 @@ impl<D> Input<D> {
     }
 }
 
-impl<D: Body<Data = Bytes> + Send + Unpin> Incoming for Input<D> {
+impl Incoming for Input {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Received, Status>> {
         let Source::Stream {
             requests,
@@ -105,7 +108,7 @@ impl<D: Body<Data = Bytes> + Send + Unpin> Incoming for Input<D> {
                     requests.push(&part);
                 }
                 // The connection ends as well, and with it the call.
-                Some(Err(_)) | None => *has_ended = true,
+                Some(Err(())) | None => *has_ended = true,
             }
         }
     }

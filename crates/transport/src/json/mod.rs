@@ -13,7 +13,7 @@ mod running;
 mod status;
 mod websocket;
 
-use crate::grpc::{Exchange, Incoming, run};
+use crate::grpc::{Exchange, run};
 use crate::http::{HttpResponse, Peer, discard};
 use bytes::Bytes;
 use head::Head;
@@ -110,7 +110,6 @@ impl<B: Backend> JsonCalls<B> {
                 Input::only(message, self.message_bytes_max)
             }
             Kind::ClientStream | Kind::BidiStream => {
-                let body = Box::pin(body);
                 Input::stream(method.request, body, false, self.message_bytes_max)
             }
         };
@@ -136,16 +135,7 @@ impl<B: Backend> JsonCalls<B> {
     }
 
     /// Creates a call, which runs when its response is polled.
-    fn start<D>(
-        &self,
-        method: JsonMethod,
-        head: Head,
-        caller: &Arc<Caller>,
-        input: Input<D>,
-    ) -> Running
-    where
-        Input<D>: Incoming + 'static,
-    {
+    fn start(&self, method: JsonMethod, head: Head, caller: &Arc<Caller>, input: Input) -> Running {
         let is_stream = method.method.description().kind != Kind::Unary;
         let (output, shared) = Output::new(method.response, is_stream);
         let (front, caller) = (self.front.clone(), anonymous(caller));
