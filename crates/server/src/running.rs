@@ -21,7 +21,7 @@ use tenet_node::{
 use tenet_runtime::Node;
 use tenet_tls::ServerTls;
 use tenet_transport::{
-    GrpcOptions, ServeOptions, Serving, connections_beside_store, connections_max,
+    GrpcOptions, Listener, ServeOptions, Serving, connections_beside_store, connections_max,
 };
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -72,12 +72,8 @@ impl<'a> Running<'a> {
         let started = member::start(config, &peer_tls).await?;
         let node = started.node.clone();
         let settings = peer_settings(config, started, peer_tls, Arc::clone(&authenticator));
-        let peers = {
-            let _within = peer_runtime.enter();
-            let peers = Peers::start(&node, settings).map_err(failed)?;
-            listeners::serve_peers(config, &peers, listeners.peers);
-            peers
-        };
+        let peers =
+            start_peers(config, &node, settings, listeners.peers, peer_runtime).map_err(failed)?;
         log_member(config, &node);
         let (audit, audit_log) = open_audit(config).map_err(failed)?.unzip();
         let spans = config.tracing.as_ref().map(Spans::open).transpose();
@@ -215,6 +211,20 @@ impl<'a> Running<'a> {
     }
 }
 
+/// Connects to the peers and accepts their connections, on the threads of `runtime`.
+fn start_peers(
+    config: &ServerConfig,
+    node: &Node,
+    settings: PeerSettings,
+    listeners: Vec<Listener>,
+    runtime: &Handle,
+) -> Result<Arc<Peers>, String> {
+    let _within = runtime.enter();
+    let peers = Peers::start(node, settings)?;
+    listeners::serve_peers(config, &peers, listeners);
+    Ok(peers)
+}
+
 fn peer_settings(
     config: &ServerConfig,
     started: Started,
@@ -349,10 +359,23 @@ mod tests {
         config::load(&invocation).unwrap()
     }
 
-    async fn start<'a>(config: &'a ServerConfig, peer_runtime: &Runtime) -> Running<'a> {
-        let listeners = Listeners::open(config, peer_runtime.handle()).unwrap();
-        let running = Running::start(config, listeners, peer_runtime.handle()).await;
-        running.inspect(|running| running.node.take_part()).unwrap()
+    /// A member without clients: [`Running::start`] would compile all methods again for this test.
+    struct Member {
+        node: Node,
+        peers: Arc<Peers>,
+    }
+
+    async fn start(config: &ServerConfig, peer_runtime: &Runtime) -> Member {
+        let runtime = peer_runtime.handle();
+        let listeners = Listeners::open(config, runtime).unwrap();
+        let tls = security::for_peers(config).unwrap();
+        let authenticator = Arc::new(Authenticator::new(&auth_options(config)).unwrap());
+        let started = member::start(config, &tls).await.unwrap();
+        let node = started.node.clone();
+        let settings = peer_settings(config, started, tls, authenticator);
+        let peers = start_peers(config, &node, settings, listeners.peers, runtime).unwrap();
+        node.take_part();
+        Member { node, peers }
     }
 
     #[test]
