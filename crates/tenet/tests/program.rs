@@ -335,6 +335,26 @@ fn the_first_argument_selects_the_program() {
     );
 }
 
+#[test]
+fn only_the_first_argument_names_a_proxy() {
+    for (line, expected) in [
+        ("grpc-proxy start --help", "start the grpc proxy"),
+        ("gateway", "start the gateway"),
+        ("--name grpc-proxy --version", "etcd Version"),
+    ] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let output = Command::new(called(&dir, "etcd"))
+            .args(line.split(' '))
+            .env_clear()
+            .output()
+            .expect("the binary");
+        assert!(
+            output.stdout.starts_with(expected.as_bytes()),
+            "{line}: {output:?}"
+        );
+    }
+}
+
 /// Starts a member that logs every call as slow, and returns the path of its log, too.
 fn start_logging_calls(dir: &TempDir) -> (Running, String, PathBuf) {
     let log = dir.path().join("log");
