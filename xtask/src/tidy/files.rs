@@ -150,6 +150,10 @@ fn names_of_constants(text: &str) -> impl Iterator<Item = &str> {
 
 /// Whether the code of a file uses a limit, apart from declaring it.
 fn mentions(file: &TextFile, name: &str) -> bool {
+    // Few files have the name at all, and this search is many times as fast.
+    if !file.text.contains(name) {
+        return false;
+    }
     file.text
         .lines()
         .filter(|line| !line.trim_start().starts_with("//"))
