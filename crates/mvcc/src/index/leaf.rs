@@ -124,9 +124,15 @@ impl Leaf {
         if head.rev() > wanted {
             return self.entries.range(self.history_up_to(key, wanted)).next();
         }
+        Some(self.with_overwrites(head, visible))
+    }
+
+    /// What the first entry of a key has become by its overwrites up to revision `visible`.
+    #[inline]
+    pub(super) fn with_overwrites(&self, head: Entry, visible: Rev) -> Entry {
         let later = self.overwrites.up_to(visible);
         let last = later.filter(|one| one.key == head.key).zip(1..).last();
-        Some(last.map_or(head, |(one, nth)| head.overwritten(one.rev, nth)))
+        last.map_or(head, |(one, nth)| head.overwritten(one.rev, nth))
     }
 
     /// The positions of the entries of key number `key` up to revision `newest`.

@@ -181,7 +181,7 @@ struct Walk<'a, F> {
 impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     fn node(&mut self, node: &Node, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
         match node {
-            Node::Leaf(leaf) => self.leaf(&leaf.as_of(self.visible)),
+            Node::Leaf(leaf) => self.leaf(leaf),
             Node::Inner(inner) => self.inner(inner, upper),
         }
     }
@@ -225,13 +225,20 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
             None => leaf.keys.len(),
         };
         let entries = &leaf.entries;
+        // A bit for each key, which fits as in `Starts`.
+        let overwritten = leaf.overwrites.up_to(self.visible);
+        let overwritten = overwritten.fold(0u64, |keys, one| keys | 1 << one.key);
         let mut pos = leaf.start_of(first);
         for key in first..end {
             let continued = key == 0 && leaf.continues;
             let mut found = continued && self.found;
             while pos < entries.len() && usize::from(entries.key(pos)) == key {
                 if !found {
-                    let entry = entries.at(pos);
+                    let mut entry = entries.at(pos);
+                    // Then this is the key's first entry, and no other is looked at.
+                    if overwritten >> key & 1 != 0 {
+                        entry = leaf.with_overwrites(entry, self.visible);
+                    }
                     found = entry.main <= self.at;
                     if found {
                         (self.see)(leaf.keys.get(key), &entry).map_break(Stop::Seen)?;
