@@ -16,13 +16,10 @@ use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::mvccpb::KeyValue;
-use tenet_store::{ReadError, Records};
+use tenet_store::{ReadError, Records, Rev};
 
-/// Maximum number of key-values for which memory is reserved before their number is known.
-const RESERVED_MAX: usize = 1024;
-
-/// The approximate size of the numbers of a key-value in a response.
-const KV_NUMBERS_BYTES: usize = 24;
+/// Bytes counted for a key-value besides those that are read for it, so that short ones are limited too.
+const KV_EXTRA_BYTES: usize = 24;
 
 /// Key-values read in key order.
 struct Gathered {
@@ -61,12 +58,13 @@ impl<R: Records> Reader<'_, R> {
             return Ok(self.counted(range, at));
         }
         let plan = Plan::new(req, at);
-        match plan.order {
-            Order::Natural => {
+        match (plan.order, range) {
+            (Order::Natural, KeyRange::One(key)) => self.one(key, &plan),
+            (Order::Natural, KeyRange::From(..)) => {
                 let gathered = self.gather(range, &plan, usize::MAX)?;
                 Ok(self.in_order(range, &plan, gathered))
             }
-            Order::Explicit { .. } => self.sorted(range, &plan),
+            (Order::Explicit { .. }, _) => self.sorted(range, &plan),
         }
     }
 
@@ -161,22 +159,32 @@ impl<R: Records> Reader<'_, R> {
 
     pub(crate) fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
         let rev = entry.rev();
-        let Some(data) = self.records.get(rev)? else {
+        Ok(self.decode(rev, self.records.get(rev)?))
+    }
+
+    fn decode(&self, rev: Rev, data: Option<Bytes>) -> KeyValue {
+        let Some(data) = data else {
             panic!(
                 "the index names record {rev}, which the store does not have, at revision {} \
                  compacted at {}: index and store disagree",
                 self.revision, self.compacted
             );
         };
-        Ok(record::decode(rev, &data))
+        record::decode(rev, &data)
     }
 
-    fn answer(&self, plan: &Plan, key: KeyRef<'_>, entry: &Entry) -> Result<KeyValue, ReadError> {
-        if plan.from_index {
-            Ok(from_index(key.to_bytes(), entry))
-        } else {
-            self.read(entry)
-        }
+    /// Runs a range of one key.
+    fn one(&self, key: &[u8], plan: &Plan) -> Result<RangeResult, MvccError> {
+        let live = self
+            .tree
+            .find(key, plan.at)
+            .filter(|entry| !entry.tombstone);
+        let kvs = match live {
+            None => Vec::new(),
+            Some(entry) if plan.from_index => vec![from_index(Bytes::copy_from_slice(key), &entry)],
+            Some(entry) => vec![self.read(&entry)?],
+        };
+        Ok(plan.finish(kvs, false, live.is_some().into()))
     }
 
     /// Reads keys in order until there are no more, the limit is reached, or they exceed
@@ -190,22 +198,20 @@ impl<R: Records> Reader<'_, R> {
     ) -> Result<Gathered, MvccError> {
         let sorts = plan.target != SortTarget::Key;
         let read_max = plan.limit.saturating_add(usize::from(sorts));
-        let mut kvs = Vec::with_capacity(read_max.min(RESERVED_MAX));
-        let (mut bytes, mut end, mut failed) = (0, End::All, None);
+        let (mut kvs, mut revs) = (Vec::new(), Vec::new());
+        let (mut bytes, mut end) = (0, End::All);
         self.each_live(range, plan.at, |key, entry| {
-            if kvs.len() == read_max {
+            if kvs.len() + revs.len() == read_max {
                 end = End::Limit;
                 return ControlFlow::Break(());
             }
-            match self.answer(plan, key, entry) {
-                Ok(kv) => {
-                    bytes += kv.key.len() + kv.value.len() + KV_NUMBERS_BYTES;
-                    kvs.push(kv);
-                }
-                Err(error) => {
-                    failed = Some(error);
-                    return ControlFlow::Break(());
-                }
+            bytes += KV_EXTRA_BYTES;
+            if plan.from_index {
+                bytes += key.len();
+                kvs.push(from_index(key.to_bytes(), entry));
+            } else {
+                bytes += self.records.len(entry.rev()).unwrap_or(0);
+                revs.push(entry.rev());
             }
             if bytes > bytes_max {
                 end = End::Bytes;
@@ -213,10 +219,9 @@ impl<R: Records> Reader<'_, R> {
             }
             ControlFlow::Continue(())
         });
-        match failed {
-            Some(error) => Err(error.into()),
-            None => Ok(Gathered { kvs, end }),
-        }
+        let records = self.records.get_many(&revs)?.into_iter().zip(revs);
+        kvs.extend(records.map(|(data, rev)| self.decode(rev, data)));
+        Ok(Gathered { kvs, end })
     }
 
     /// The result for the keys that were read.

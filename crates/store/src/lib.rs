@@ -20,6 +20,7 @@ mod error;
 mod file;
 mod job;
 mod manifest;
+mod many;
 mod open;
 mod record_set;
 mod rev;
@@ -44,13 +45,21 @@ pub use segments::Store;
 pub use tenet_base::varint;
 pub use view::{CachedView, ReadAhead, Scan, View};
 
-/// Reads single records.
+/// Reads records.
 pub trait Records {
     /// The record at `rev`; `None` if there is none.
     ///
     /// # Errors
     /// If it cannot be read.
     fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError>;
+
+    /// Like [`Records::get`] for each of `revs`.
+    ///
+    /// # Errors
+    /// If one of them cannot be read.
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        revs.iter().map(|rev| self.get(*rev)).collect()
+    }
 
     /// The length of the record at `rev`, without reading it.
     fn len(&self, rev: Rev) -> Option<usize>;
@@ -68,6 +77,10 @@ pub struct StoreSize {
 impl<R: Records> Records for &R {
     fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError> {
         (**self).get(rev)
+    }
+
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        (**self).get_many(revs)
     }
 
     fn len(&self, rev: Rev) -> Option<usize> {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// The first and the largest read of a scan. The first is small, since often only a few records are
 /// needed.
-const READ_BYTES: (usize, usize) = (8 * 1024, 256 * 1024);
+pub(crate) const READ_BYTES: (usize, usize) = (8 * 1024, 256 * 1024);
 /// Bytes of unwanted records in a row that a scan reads, since another read would cost more.
 const GAP_BYTES_MAX: usize = 32 * 1024;
 
@@ -55,7 +55,7 @@ impl View {
         Some(base + at?)
     }
 
-    fn segment(&self, number: usize) -> Option<&Arc<Segment>> {
+    pub(crate) fn segment(&self, number: usize) -> Option<&Arc<Segment>> {
         let placed = match number.checked_sub(self.sealed.len()) {
             None => self.sealed.get(number),
             Some(in_tail) => self.tail.get(in_tail),
@@ -197,6 +197,10 @@ impl Records for View {
         self.read(rev, ReadMode::Blocking)
     }
 
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        self.read_many(revs, ReadMode::Blocking)
+    }
+
     fn len(&self, rev: Rev) -> Option<usize> {
         self.info(rev).map(|info| info.len)
     }
@@ -205,6 +209,10 @@ impl Records for View {
 impl Records for CachedView<'_> {
     fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError> {
         self.0.read(rev, ReadMode::Cached)
+    }
+
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        self.0.read_many(revs, ReadMode::Cached)
     }
 
     fn len(&self, rev: Rev) -> Option<usize> {

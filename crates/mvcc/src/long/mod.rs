@@ -250,6 +250,8 @@ impl LongRange {
             left: plan.limit,
         };
         let mut piece = Piece::default();
+        let lens = first.iter().map(|kv| field_bytes(kv.encoded_len()));
+        piece.out.reserve_exact(lens.sum());
         for kv in first {
             put_kv(&mut piece.out, kv);
         }
@@ -393,10 +395,17 @@ impl LongRange {
     pub fn read_piece(&mut self, view: &View, mode: ReadMode) -> Result<Bytes, MvccError> {
         let piece = &mut self.piece;
         piece.out.reserve_exact(piece.bytes - piece.out.len());
-        while let Some(item) = piece.items.front() {
-            let data = record_at(view, item.rev(), mode)?;
-            put_record(&mut piece.out, self.form, item, &data);
-            piece.items.pop_front();
+        // Values that are not returned do not count for a piece, so they may be too long to hold together.
+        let at_once = match self.form {
+            Form::Record => RANGE_PIECE_KEYS,
+            Form::WithoutValue | Form::FromIndex => 1,
+        };
+        while !piece.items.is_empty() {
+            let revs = Vec::from_iter(piece.items.iter().take(at_once).map(Item::rev));
+            let records = view.store.read_many(&revs, mode)?;
+            for (item, data) in piece.items.drain(..revs.len()).zip(records) {
+                put_record(&mut piece.out, self.form, &item, &named(item.rev(), data));
+            }
         }
         let piece = std::mem::take(piece);
         assert!(
@@ -469,17 +478,16 @@ fn len_of(view: &View, form: Form, key: KeyRef<'_>, entry: &Entry) -> usize {
         return index_len(key.len(), &numbers_of(entry));
     }
     let rev = entry.rev();
-    match view.store.info(rev) {
-        Some(info) => info.len,
-        None => panic!("the index names record {rev}, which the store does not have"),
-    }
+    named(rev, view.store.info(rev)).len
 }
 
 fn record_at(view: &View, rev: Rev, mode: ReadMode) -> Result<Bytes, MvccError> {
-    match view.store.read(rev, mode)? {
-        Some(data) => Ok(data),
-        None => panic!("the index names record {rev}, which the store does not have"),
-    }
+    Ok(named(rev, view.store.read(rev, mode)?))
+}
+
+/// What the store has for a record that the index names.
+fn named<T>(rev: Rev, found: Option<T>) -> T {
+    found.unwrap_or_else(|| panic!("the index names record {rev}, which the store does not have"))
 }
 
 fn numbers_of(entry: &Entry) -> Numbers {

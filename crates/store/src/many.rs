@@ -1,0 +1,186 @@
+//! Reads of many records at once, with one call of the system for neighbours in a file.
+//!
+//! Invariants: no page of a file is read that single reads would not read; only wanted records are
+//! checked; the result keeps at most twice its own bytes of a file in memory.
+
+use crate::segment::Segment;
+use crate::view::READ_BYTES;
+use crate::{ReadError, ReadMode, Rev, View};
+use bytes::Bytes;
+
+/// Unwanted bytes between neighbours. Copying them costs less than another call, and they are less than
+/// a page.
+const GAP_BYTES_MAX: usize = 2 * 1024;
+
+/// A record in a file, and its position in the result.
+#[derive(Clone, Copy, Debug)]
+struct Wanted {
+    segment: usize,
+    at: usize,
+    position: usize,
+}
+
+impl View {
+    /// Like [`View::read`] for each of `revs`.
+    ///
+    /// # Errors
+    /// If one of them cannot be read, or not without waiting.
+    pub fn read_many(&self, revs: &[Rev], mode: ReadMode) -> Result<Vec<Option<Bytes>>, ReadError> {
+        let mut found = vec![None; revs.len()];
+        let mut wanted = Vec::with_capacity(revs.len());
+        for (position, rev) in revs.iter().enumerate() {
+            let place = self.place(*rev);
+            wanted.extend(place.map(|(segment, at)| Wanted {
+                segment,
+                at,
+                position,
+            }));
+        }
+        wanted.sort_unstable_by_key(|one| (one.segment as u64) << 32 | one.at as u64);
+        for mut rest in wanted.chunk_by(|one, next| one.segment == next.segment) {
+            let segment = self.segment(rest[0].segment).expect("just found");
+            while !rest.is_empty() {
+                let (run, later) = rest.split_at(neighbours(segment, rest));
+                read_run(segment, run, mode, &mut found)?;
+                rest = later;
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// How many records at the front of `wanted` are read together, at least one.
+fn neighbours(segment: &Segment, wanted: &[Wanted]) -> usize {
+    if segment.is_in_memory() {
+        return 1;
+    }
+    let span = |one: Wanted| segment.directory().span(one.at);
+    let end_max = span(wanted[0]).start + READ_BYTES.1;
+    let near = wanted.windows(2).take_while(|pair| {
+        let next = span(pair[1]);
+        next.start <= span(pair[0]).end + GAP_BYTES_MAX && next.end <= end_max
+    });
+    1 + near.count()
+}
+
+fn read_run(
+    segment: &Segment,
+    run: &[Wanted],
+    mode: ReadMode,
+    found: &mut [Option<Bytes>],
+) -> Result<(), ReadError> {
+    let [first, .., last] = run else {
+        found[run[0].position] = Some(segment.data(run[0].at, mode)?);
+        return Ok(());
+    };
+    let block = segment.block(first.at..last.at + 1, mode)?;
+    let lens = run.iter().map(|one| segment.directory().span(one.at).len());
+    let is_sparse = block.len_bytes() > 2 * lens.sum::<usize>() as u64;
+    for one in run {
+        let data = segment.record_of(one.segment, one.at, &block)?.data;
+        found[one.position] = Some(match is_sparse {
+            true => Bytes::copy_from_slice(&data),
+            false => data,
+        });
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::DirectoryBuilder;
+    use crate::file::HEADER_BYTES;
+    use crate::segment::Stored;
+    use crate::view::Placed;
+    use std::sync::{Arc, Mutex};
+    use tenet_base::disk::{DiskError, FilePath, FileReader};
+    use tenet_base::world::SplitMix64;
+    use tenet_base::{Rng as _, crc};
+
+    /// The main revision of the record with a wrong checksum.
+    const DAMAGED: i64 = 900;
+
+    /// An endless file that is never cached, and the lengths of its reads.
+    #[derive(Debug, Default)]
+    struct Counted(Mutex<Vec<usize>>);
+
+    fn content(offset: u64, len: usize) -> Bytes {
+        (offset..).take(len).map(|at| (at % 251) as u8).collect()
+    }
+
+    impl FileReader for Counted {
+        fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+            self.0.lock().unwrap().push(len);
+            Ok(content(offset, len))
+        }
+
+        fn read_cached(&self, _: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
+            Ok(None)
+        }
+    }
+
+    /// Two segments with the revisions from 100 and from 600 on, 500 each.
+    fn stored(mut len: impl FnMut() -> usize) -> (View, Arc<Counted>) {
+        let file = Arc::new(Counted::default());
+        let sealed = [100, 600].map(|first| {
+            let mut directory = DirectoryBuilder::default();
+            for main in first..first + 500 {
+                let (start, len) = (directory.end(), len());
+                let crc = crc::crc32c(&content(HEADER_BYTES + start as u64, len));
+                let crc = crc ^ u32::from(main == DAMAGED);
+                directory.push(Rev::new(main, 0), false, start + len, crc);
+            }
+            let stored = Stored::new(FilePath::new("file"), Arc::clone(&file) as _);
+            Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
+        });
+        let (sealed, tail) = (Arc::new(sealed.into()), Arc::default());
+        (View { sealed, tail }, file)
+    }
+
+    fn revs(mains: &[i64]) -> Vec<Rev> {
+        mains.iter().map(|main| Rev::new(*main, 0)).collect()
+    }
+
+    /// Also with records that are missing, empty, damaged or asked for twice.
+    #[test]
+    fn the_result_is_that_of_single_reads() {
+        let mut rng = SplitMix64::new(1);
+        for len_max in [3, 300, 3_000] {
+            let (view, _) = stored(|| rng.below(len_max) as usize);
+            for count in 0..200 {
+                let (from, spread) = (rng.below(1_100), 1 + rng.below(300));
+                let mains = Vec::from_iter((0..count).map(|_| (from + rng.below(spread)) as i64));
+                let (revs, mode) = (revs(&mains), ReadMode::Blocking);
+                let single = revs.iter().map(|rev| view.read(*rev, mode)).collect();
+                assert_eq!(view.read_many(&revs, mode), single, "{mains:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn neighbours_in_a_file_are_read_together() {
+        for (mains, reads) in [
+            (vec![102, 100, 101], vec![3_000]),
+            (vec![100, 103, 107], vec![4_000, 1_000]),
+            (vec![599, 600], vec![1_000, 1_000]),
+            (vec![DAMAGED - 1, DAMAGED + 1], vec![3_000]),
+            (Vec::from_iter(100..400), vec![262_000, 38_000]),
+        ] {
+            let (view, file) = stored(|| 1_000);
+            let cached = view.read_many(&revs(&mains), ReadMode::Cached);
+            assert_eq!(cached, Err(ReadError::Cold));
+            view.read_many(&revs(&mains), ReadMode::Blocking).unwrap();
+            assert_eq!(*file.0.lock().unwrap(), reads, "{mains:?}");
+        }
+    }
+
+    #[test]
+    fn short_records_do_not_keep_long_gaps_in_memory() {
+        let (view, _) = stored(|| 10);
+        for (last, is_copy) in [(103, false), (104, true)] {
+            let found = view.read_many(&revs(&[100, last]), ReadMode::Blocking);
+            assert_eq!(found.unwrap()[0].as_ref().unwrap().is_unique(), is_copy);
+        }
+    }
+}
