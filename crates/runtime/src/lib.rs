@@ -22,6 +22,7 @@ mod metrics;
 mod node;
 mod options;
 mod peers;
+mod preload;
 mod reads;
 mod restore;
 mod snapshot;

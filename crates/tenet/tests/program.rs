@@ -8,6 +8,8 @@ mod descriptors;
 mod lab;
 #[path = "program/log_level.rs"]
 mod log_level;
+#[path = "program/preload.rs"]
+mod preload;
 #[path = "program/steps.rs"]
 mod steps;
 #[path = "program/up.rs"]
@@ -341,6 +343,7 @@ fn only_the_first_argument_names_a_proxy() {
         ("grpc-proxy start --help", "start the grpc proxy"),
         ("gateway", "start the gateway"),
         ("--name grpc-proxy --version", "etcd Version"),
+        ("", "is not a valid flag"),
     ] {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let output = Command::new(called(&dir, "etcd"))
@@ -348,10 +351,11 @@ fn only_the_first_argument_names_a_proxy() {
             .env_clear()
             .output()
             .expect("the binary");
-        assert!(
-            output.stdout.starts_with(expected.as_bytes()),
-            "{line}: {output:?}"
-        );
+        let is_said = match output.status.success() {
+            true => output.stdout.starts_with(expected.as_bytes()),
+            false => String::from_utf8_lossy(&output.stderr).contains(expected),
+        };
+        assert!(is_said, "{line}: {output:?}");
     }
 }
 

@@ -1,0 +1,154 @@
+//! Loads the values of the store into the page cache, while the member already serves.
+//!
+//! After a reboot each value would cost a read of its own, and a disk that is attached over the network
+//! allows only a few thousand a second. In order, the same disk reads ten times as many.
+//!
+//! Nothing depends on the result. No file stays open between two steps, so a rewrite frees its space as
+//! usual; a file that cannot be read is skipped, and reported by whoever needs it.
+
+use crate::background;
+use crate::disk::RealDisk;
+use crate::node::Node;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+use tenet_base::disk::{DiskView, FilePath};
+use tenet_base::limits::{PRELOAD_BYTES_MAX, PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
+
+/// Linux shortens longer advice to the read-ahead of the disk, which is this by default.
+const ADVICE_BYTES: u64 = 128 * 1024;
+
+impl Node {
+    /// Starts to load the newest files of the store into the page cache. Needs a Tokio runtime.
+    pub fn preload(&self) {
+        let node = self.clone();
+        // The failure is logged, and only makes the first reads slower.
+        let _ = background::spawn("preload", move || run(&node));
+    }
+}
+
+fn run(node: &Node) {
+    let (begin, metrics) = (Instant::now(), &node.metrics().disk);
+    let disk = RealDisk::new(node.roots().clone(), Arc::clone(metrics), false);
+    let memory = available_bytes(|path| std::fs::read_to_string(path).ok());
+    let bytes_max = PRELOAD_BYTES_MAX.min(memory / PRELOAD_MEMORY_SHARE);
+    let mut bytes = 0;
+    for loaded in metrics.pressure.paced(steps(&disk, bytes_max)) {
+        if node.mailboxes().is_stopping() {
+            return;
+        }
+        bytes += loaded;
+    }
+    if bytes > 0 {
+        let took = begin.elapsed();
+        tracing::info!(
+            bytes,
+            "max-bytes" = bytes_max,
+            ?took,
+            "loaded values into the page cache"
+        );
+    }
+}
+
+/// Loads segments, the newest first. Each item is one step, and says how many bytes it has loaded.
+fn steps(disk: &impl DiskView, bytes_max: u64) -> impl Iterator<Item = u64> {
+    let dir = FilePath::new("member/store");
+    let mut names = disk.list(&dir).ok().flatten().unwrap_or_default();
+    names.retain(|name| name.ends_with(".segment"));
+    names.sort_unstable();
+    let mut left = bytes_max;
+    names.into_iter().rev().flat_map(move |name| {
+        let path = dir.join(&name);
+        let len = left.min(disk.len(&path).ok().flatten().unwrap_or(0));
+        left -= len;
+        let starts = (0..len).step_by(PRELOAD_STEP_BYTES as usize);
+        starts.map_while(move |start| {
+            let end = len.min(start + PRELOAD_STEP_BYTES);
+            // Advice copies nothing, so a file that is cached already costs little.
+            for from in (start..end).step_by(ADVICE_BYTES as usize) {
+                disk.read_ahead(&path, from, ADVICE_BYTES.min(end - from));
+            }
+            // This waits for the disk, so that the log is never behind more than a step.
+            disk.read_at(&path, end - 1, 1).ok().map(|_| end - start)
+        })
+    })
+}
+
+/// The memory that the machine has available, or the lowest limit of a cgroup of this process if that is
+/// less. Zero if the system says neither.
+fn available_bytes(read: impl Fn(&Path) -> Option<String>) -> u64 {
+    let text = |path: &Path| read(path).unwrap_or_default();
+    let number = |text: &str| text.split_whitespace().next()?.parse::<u64>().ok();
+    let machine = text(Path::new("/proc/meminfo"));
+    let machine_kib = machine
+        .split_once("MemAvailable:")
+        .and_then(|(_, rest)| number(rest));
+    let mut limits = Vec::from_iter(machine_kib.map(|kib| kib.saturating_mul(1024)));
+    for line in text(Path::new("/proc/self/cgroup")).lines() {
+        let (root, own, file) = match (line.strip_prefix("0::/"), line.split_once(":memory:/")) {
+            (Some(own), _) => ("/sys/fs/cgroup", own, "memory.max"),
+            (_, Some((_, own))) => ("/sys/fs/cgroup/memory", own, "memory.limit_in_bytes"),
+            _ => continue,
+        };
+        // A container may see its own group as the root.
+        for group in Path::new(own).ancestors() {
+            limits.extend(number(&text(&Path::new(root).join(group).join(file))));
+        }
+    }
+    limits.into_iter().min().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::Roots;
+    use std::fs;
+
+    #[test]
+    fn the_newest_segments_are_loaded_up_to_the_limit_unless_they_are_gone() {
+        const STEP: u64 = PRELOAD_STEP_BYTES;
+        let dir = tempfile::tempdir().unwrap();
+        let roots = Roots {
+            data_dir: dir.path().to_owned(),
+            wal_dir: None,
+        };
+        let disk = RealDisk::new(roots, Arc::default(), false);
+        let loaded = |bytes_max| Vec::from_iter(steps(&disk, bytes_max));
+        assert!(loaded(u64::MAX).is_empty());
+
+        let store = dir.path().join("member/store");
+        fs::create_dir_all(&store).unwrap();
+        for (name, len) in [("09.segment", 9), ("0a.segment", STEP + 1), ("0b.index", 5)] {
+            fs::write(store.join(name), vec![0; len as usize]).unwrap();
+        }
+        assert_eq!(loaded(u64::MAX), [STEP, 1, 9]);
+        assert_eq!(loaded(STEP + 4), [STEP, 1, 3]);
+        assert!(loaded(0).is_empty());
+
+        let mut begun = steps(&disk, u64::MAX);
+        assert_eq!(begun.next(), Some(STEP));
+        fs::remove_file(store.join("0a.segment")).unwrap();
+        assert_eq!(Vec::from_iter(begun), [9]);
+    }
+
+    #[test]
+    fn the_lowest_limit_of_memory_counts() {
+        let available = |groups: &str| {
+            available_bytes(|path| {
+                Some(String::from(match path.to_str()? {
+                    "/proc/meminfo" => "MemFree:  2 kB\nMemAvailable:   8 kB\nBuffers: 1 kB\n",
+                    "/proc/self/cgroup" => groups,
+                    "/sys/fs/cgroup/pod/memory.max" => "5000\n",
+                    "/sys/fs/cgroup/pod/etcd/memory.max" => "max\n",
+                    "/sys/fs/cgroup/large/memory.max" => "9000\n",
+                    "/sys/fs/cgroup/memory/memory.limit_in_bytes" => "3000\n",
+                    _ => return None,
+                }))
+            })
+        };
+        assert_eq!(available("0::/large\n"), 8_192);
+        assert_eq!(available("0::/pod/etcd\n"), 5_000);
+        assert_eq!(available("5:cpu:/pod\n4:memory:/docker/1\n0::/\n"), 3_000);
+        assert_eq!(available_bytes(|_| None), 0);
+    }
+}
