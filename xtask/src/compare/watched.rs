@@ -128,8 +128,13 @@ impl Cgroup {
             .find(|names| Path::new(names.root).join("cgroup.procs").exists())
             .ok_or_else(|| Failure::Text("this system has no memory cgroups".into()))?;
         let name = format!("tenet-compare-{}", std::process::id());
+        // Below our own group its limits still hold. Only the first version allows that.
+        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+        let own = groups.lines().find_map(|line| line.split_once(":memory:/"));
+        let own = own.map(|(_, own)| Path::new(names.root).join(own));
+        let parent = own.filter(|own| own.exists());
         let cgroup = Cgroup {
-            folder: Path::new(names.root).join(name),
+            folder: parent.unwrap_or_else(|| names.root.into()).join(name),
             names,
         };
         let failure = |source| Failure::File {
