@@ -10,6 +10,7 @@
 mod bare_disk;
 mod costs;
 mod earlier;
+mod lists;
 mod measure;
 mod others;
 mod overload;
@@ -46,12 +47,12 @@ usage: cargo xtask compare [options]
   --earlier REV   builds that commit of Tenet, and measures it too in steady, cluster and threads
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, lease, cluster,
-                  cluster-leases, overload, store, short, big-reads, many, stalls, users, json,
-                  costs, tracing, threads, others or bare-disk; store, short, many, stalls and
-                  threads need root, for cgroups and cold files, stalls 40 GB of disk, bare-disk
-                  14 GB, and others Go and Maven
+                  cluster-leases, overload, lists, store, short, big-reads, many, stalls, users,
+                  json, costs, tracing, threads, others or bare-disk; lists, store, short, many,
+                  stalls and threads need root, for cgroups and cold files, stalls 40 GB of disk,
+                  bare-disk 14 GB, and others Go and Maven
   --rounds N      rounds (5), at least 3 for results that are kept
-  --keys N        number of keys in the groups store, short, big-reads, many, stalls and threads
+  --keys N        number of keys in lists, store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";

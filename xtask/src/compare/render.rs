@@ -87,6 +87,7 @@ const START: Figure = finding(
     "from exec to the first right answer, s",
     "/findings/start_s",
 );
+const LISTED: Figure = finding("from exec to the last page, s", "/findings/listed_s");
 const SNAPSHOT: Figure = finding("the first snapshot, s", "/findings/snapshot_s");
 const MEMORY_PEAK: Figure = finding(
     "memory of its own at its highest, MiB",
@@ -137,6 +138,8 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.starts_with("at size") => &[P99, P999],
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
+        scenario if scenario.starts_with("list of keys") => &[CPU, P50],
+        scenario if scenario.ends_with("after a reboot") => &[START, LISTED],
         scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
         scenario if scenario.contains("is compacted") => &[KEPT, P999],
         scenario if scenario.ends_with("meanwhile") => &[P999],
@@ -235,6 +238,7 @@ fn section(raw: &Value) -> String {
         Some("threads") => threads_table(raw),
         Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
+        Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),
         Some("bare-disk") => bare_disk_table(raw),
         Some("others") => others_table(raw),
         _ => servers_table(raw),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{bare_disk, costs, others, overload, stalls, store, threads, users};
+use super::{bare_disk, costs, lists, others, overload, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -68,6 +68,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "overload",
         kinds: BOTH,
         run: overload::overload,
+    },
+    Group {
+        name: "lists",
+        kinds: BOTH,
+        run: lists::lists,
     },
     Group {
         name: "store",

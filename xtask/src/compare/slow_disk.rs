@@ -1,53 +1,73 @@
-//! Limits the writes of a server to its disk for a while, with a cgroup.
+//! Limits the use of a disk for a while, with a cgroup.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use super::server::Server;
 use crate::Failure;
 
-/// For each version of the kernel's interface: the root, the name of the hierarchy in
-/// `/proc/PID/cgroup`, the file of the limit, and what stands before the number there.
-const VERSIONS: [[&str; 4]; 2] = [
-    [
-        "/sys/fs/cgroup/blkio",
-        ":blkio:",
-        "blkio.throttle.write_iops_device",
-        "",
-    ],
-    ["/sys/fs/cgroup", "0::", "io.max", "wiops="],
-];
+/// The root of the first version of the kernel's interface.
+const ROOT_V1: &str = "/sys/fs/cgroup/blkio";
 
-/// Runs `work` while the server may make so many writes a second.
+/// What is limited per second.
+#[derive(Clone, Copy)]
+pub(super) enum Limit {
+    Writes,
+    Reads,
+    ReadBytes,
+}
+
+impl Limit {
+    /// The file of the limit, and what stands before the number there.
+    fn names(self, is_v1: bool) -> (&'static str, &'static str) {
+        let (file, name) = match self {
+            Limit::Writes => ("blkio.throttle.write_iops_device", "wiops="),
+            Limit::Reads => ("blkio.throttle.read_iops_device", "riops="),
+            Limit::ReadBytes => ("blkio.throttle.read_bps_device", "rbps="),
+        };
+        if is_v1 { (file, "") } else { ("io.max", name) }
+    }
+}
+
+/// Runs `work` while a process, and those that it starts, have limits on the disk of `folder`.
 pub(super) fn with_slow_disk<T>(
-    server: &Server,
-    writes_per_second: u32,
+    process: u32,
+    folder: &Path,
+    limits: &[(Limit, u32)],
     work: impl FnOnce() -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let process = server.process_id().to_string();
-    let limit = || -> std::io::Result<(PathBuf, PathBuf)> {
-        let is_mounted = |[root, ..]: &[&str; 4]| Path::new(root).join("cgroup.procs").exists();
-        let version = VERSIONS.into_iter().find(is_mounted);
-        let [root, hierarchy, file, name] = version.ok_or(std::io::ErrorKind::Unsupported)?;
+    let is_v1 = Path::new(ROOT_V1).join("cgroup.procs").exists();
+    let (root, hierarchy) = match is_v1 {
+        true => (ROOT_V1, ":blkio:"),
+        false => ("/sys/fs/cgroup", "0::"),
+    };
+    let slow = Path::new(root).join(format!("tenet-compare-disk-{process}"));
+    let enter = || -> std::io::Result<PathBuf> {
+        fs::metadata(Path::new(root).join("cgroup.procs"))?;
         let groups = fs::read_to_string(format!("/proc/{process}/cgroup"))?;
         let own = groups.lines().find_map(|line| line.split_once(hierarchy));
-        let before = PathBuf::from(format!("{root}{}", own.map_or("", |(_, path)| path)));
-        let slow = Path::new(root).join(format!("tenet-compare-disk-{process}"));
         fs::create_dir_all(&slow)?;
-        let disk = disk_of(&server.data())?;
-        fs::write(slow.join(file), format!("{disk} {name}{writes_per_second}"))?;
-        fs::write(slow.join("cgroup.procs"), &process)?;
-        Ok((before, slow))
+        let disk = disk_of(folder)?;
+        for (limit, per_second) in limits {
+            let (file, name) = limit.names(is_v1);
+            fs::write(slow.join(file), format!("{disk} {name}{per_second}"))?;
+        }
+        fs::write(slow.join("cgroup.procs"), process.to_string())?;
+        Ok(format!("{root}{}", own.map_or("", |(_, path)| path)).into())
+    };
+    let leave = |before: &Path| {
+        for process in fs::read_to_string(slow.join("cgroup.procs"))?.lines() {
+            fs::write(before.join("cgroup.procs"), process)?;
+        }
+        fs::remove_dir(&slow)
     };
     let failure = |source| Failure::File {
         path: "a cgroup that limits the disk (this needs root, and a controller for I/O)".into(),
         source,
     };
-    let (before, slow) = limit().map_err(failure)?;
+    let before = enter().map_err(failure)?;
     let result = work();
-    fs::write(before.join("cgroup.procs"), &process).map_err(failure)?;
-    fs::remove_dir(slow).map_err(failure)?;
+    leave(&before).map_err(failure)?;
     result
 }
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, Kind, Server};
-use super::slow_disk::with_slow_disk;
+use super::slow_disk::{Limit, with_slow_disk};
 use super::steal::Patience;
 use crate::Failure;
 use crate::repo::Repo;
@@ -32,7 +32,7 @@ const CLIENTS: [(&str, u32); 4] = [
     ("1,000 clients", 1_000),
 ];
 /// Writes a second that the slow disk takes.
-const SLOW_DISK_WRITES: u32 = 100;
+const SLOW_DISK: &[(Limit, u32)] = &[(Limit::Writes, 100)];
 
 /// Runs all scenarios.
 pub(super) fn threads(
@@ -88,7 +88,7 @@ pub(super) fn threads(
                 )?;
             }
         }
-        with_slow_disk(server, SLOW_DISK_WRITES, || {
+        with_slow_disk(server.process_id(), &server.data(), SLOW_DISK, || {
             run(
                 format!("put, {keys_name} keys, 4,000 clients, slow disk"),
                 format!("put --order random {space} --conns 8 --clients 4000 --duration {time}"),
@@ -116,9 +116,12 @@ fn new_keys(
     bench.settle();
     Ok(Measured {
         scenario: "put of a new key, 1 million keys, 4,000 clients, slow disk",
-        report: with_slow_disk(&members[0], SLOW_DISK_WRITES, || {
-            by_thread(&members, bench, &format!("{put} --duration {time}"), 1.0)
-        })?,
+        report: with_slow_disk(
+            members[0].process_id(),
+            &members[0].data(),
+            SLOW_DISK,
+            || by_thread(&members, bench, &format!("{put} --duration {time}"), 1.0),
+        )?,
     })
 }
 
