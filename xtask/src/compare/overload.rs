@@ -8,7 +8,7 @@ use crate::repo::Repo;
 
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
-Three members share one core. For 12 s, clients on 100 connections to the leader list 100 keys of 1 kB, one list after the other, which is more than it can serve.
+Three members share one core. For 12 s, clients on 100 connections to the leader list 100 keys of 1 kB that were written in order, one list after the other, which is more than it can serve.
 Meanwhile a follower gets 100 puts a second.
 
 ";
