@@ -339,24 +339,29 @@ fn the_first_argument_selects_the_program() {
 
 #[test]
 fn only_the_first_argument_names_a_proxy() {
+    let run = |line: &str| {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        Command::new(called(&dir, "etcd"))
+            .args(line.split(' '))
+            .env_clear()
+            .output()
+            .expect("the binary")
+    };
     for (line, expected) in [
         ("grpc-proxy start --help", "start the grpc proxy"),
         ("gateway", "start the gateway"),
         ("--name grpc-proxy --version", "etcd Version"),
-        ("", "is not a valid flag"),
     ] {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let output = Command::new(called(&dir, "etcd"))
-            .args(line.split(' '))
-            .env_clear()
-            .output()
-            .expect("the binary");
-        let is_said = match output.status.success() {
-            true => output.stdout.starts_with(expected.as_bytes()),
-            false => String::from_utf8_lossy(&output.stderr).contains(expected),
-        };
-        assert!(is_said, "{line}: {output:?}");
+        let output = run(line);
+        assert!(
+            output.stdout.starts_with(expected.as_bytes()),
+            "{line}: {output:?}"
+        );
     }
+    let empty = run("");
+    let said = String::from_utf8_lossy(&empty.stderr);
+    assert!(!empty.status.success(), "{empty:?}");
+    assert!(said.contains("is not a valid flag"), "{empty:?}");
 }
 
 /// Starts a member that logs every call as slow, and returns the path of its log, too.
