@@ -10,6 +10,7 @@ use crate::record;
 use crate::{KeyMeta, MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
+use std::convert::Infallible;
 use std::ops::ControlFlow;
 use tenet_base::Revision;
 use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
@@ -61,7 +62,7 @@ impl<R: Records> Reader<'_, R> {
         match (plan.order, range) {
             (Order::Natural, KeyRange::One(key)) => self.one(key, &plan),
             (Order::Natural, KeyRange::From(..)) => {
-                let gathered = self.gather(range, &plan, usize::MAX)?;
+                let gathered = self.gather(range, &plan, None)?;
                 Ok(self.in_order(range, &plan, gathered))
             }
             (Order::Explicit { .. }, _) => self.sorted(range, &plan),
@@ -83,7 +84,7 @@ impl<R: Records> Reader<'_, R> {
                 Ok(Opened::Sorted)
             };
         }
-        let gathered = self.gather(range, &plan, RANGE_WHOLE_BYTES)?;
+        let gathered = self.gather(range, &plan, Some(RANGE_WHOLE_BYTES))?;
         Ok(if gathered.end != End::Bytes {
             Opened::Whole(self.in_order(range, &plan, gathered))
         } else if plan.in_key_order() {
@@ -134,26 +135,16 @@ impl<R: Records> Reader<'_, R> {
     /// The live keys of a range.
     pub(crate) fn keys(&self, range: KeyRange<'_>) -> Vec<Bytes> {
         let mut keys = Vec::new();
-        self.each_live(range, self.revision, |key, _| {
-            keys.push(key.to_bytes());
-            ControlFlow::Continue(())
-        });
+        self.each_live(range, self.revision, |key, _| keys.push(key.to_bytes()));
         keys
     }
 
-    fn each_live(
-        &self,
-        range: KeyRange<'_>,
-        at: i64,
-        mut see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<()>,
-    ) {
-        // A visitor that breaks has found what it needs.
-        let _ = self.tree.visit(range, at, |key, entry| {
-            if entry.tombstone {
-                ControlFlow::Continue(())
-            } else {
-                see(key, entry)
+    fn each_live(&self, range: KeyRange<'_>, at: i64, mut see: impl FnMut(KeyRef<'_>, &Entry)) {
+        let ControlFlow::Continue(()) = self.tree.visit(range, at, |key, entry| {
+            if !entry.tombstone {
+                see(key, entry);
             }
+            ControlFlow::<Infallible>::Continue(())
         });
     }
 
@@ -194,34 +185,52 @@ impl<R: Records> Reader<'_, R> {
         &self,
         range: KeyRange<'_>,
         plan: &Plan,
-        bytes_max: usize,
+        bytes_max: Option<usize>,
     ) -> Result<Gathered, MvccError> {
         let sorts = plan.target != SortTarget::Key;
         let read_max = plan.limit.saturating_add(usize::from(sorts));
         let (mut kvs, mut revs) = (Vec::new(), Vec::new());
-        let (mut bytes, mut end) = (0, End::All);
-        self.each_live(range, plan.at, |key, entry| {
-            if kvs.len() + revs.len() == read_max {
-                end = End::Limit;
-                return ControlFlow::Break(());
+        let mut bytes = 0;
+        let walked = self.tree.visit(range, plan.at, |key, entry| {
+            if entry.tombstone {
+                return ControlFlow::Continue(());
             }
-            bytes += KV_EXTRA_BYTES;
+            if kvs.len() + revs.len() == read_max {
+                return ControlFlow::Break(Ok(End::Limit));
+            }
             if plan.from_index {
-                bytes += key.len();
                 kvs.push(from_index(key.to_bytes(), entry));
             } else {
-                bytes += self.records.len(entry.rev()).unwrap_or(0);
                 revs.push(entry.rev());
             }
-            if bytes > bytes_max {
-                end = End::Bytes;
-                return ControlFlow::Break(());
+            // A cold value ends the walk, so it should be found early.
+            if revs.len() == RANGE_PIECE_KEYS
+                && let Err(error) = self.read_all(&mut revs, &mut kvs)
+            {
+                return ControlFlow::Break(Err(error));
+            }
+            if let Some(bytes_max) = bytes_max {
+                bytes += KV_EXTRA_BYTES;
+                bytes += match plan.from_index {
+                    true => key.len(),
+                    false => self.records.len(entry.rev()).unwrap_or(0),
+                };
+                if bytes > bytes_max {
+                    return ControlFlow::Break(Ok(End::Bytes));
+                }
             }
             ControlFlow::Continue(())
         });
-        let records = self.records.get_many(&revs)?.into_iter().zip(revs);
-        kvs.extend(records.map(|(data, rev)| self.decode(rev, data)));
+        let end = walked.break_value().unwrap_or(Ok(End::All))?;
+        self.read_all(&mut revs, &mut kvs)?;
         Ok(Gathered { kvs, end })
+    }
+
+    /// Empties `revs`, and appends their key-values to `kvs`.
+    fn read_all(&self, revs: &mut Vec<Rev>, kvs: &mut Vec<KeyValue>) -> Result<(), ReadError> {
+        let records = self.records.get_many(revs)?.into_iter().zip(revs.drain(..));
+        kvs.extend(records.map(|(data, rev)| self.decode(rev, data)));
+        Ok(())
     }
 
     /// The result for the keys that were read.
@@ -253,7 +262,6 @@ impl<R: Records> Reader<'_, R> {
                 };
                 found.push((key, *entry));
             }
-            ControlFlow::Continue(())
         });
         let read = |(key, entry): (Bytes, Entry)| {
             if plan.from_index {
@@ -308,5 +316,84 @@ fn compare(target: SortTarget, a: &KeyValue, b: &KeyValue) -> Ordering {
         SortTarget::Create => a.create_revision.cmp(&b.create_revision),
         SortTarget::Mod => a.mod_revision.cmp(&b.mod_revision),
         SortTarget::Value => a.value.cmp(&b.value),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+    use tenet_proto::prost::Message as _;
+
+    const KEYS: i64 = 4 * RANGE_PIECE_KEYS as i64 + 1;
+
+    /// Records that hold only their revision, and how often any was looked up.
+    struct Counted {
+        cold: Option<i64>,
+        lookups: Cell<usize>,
+    }
+
+    impl Records for Counted {
+        fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError> {
+            self.lookups.update(|lookups| lookups + 1);
+            if self.cold == Some(rev.main) {
+                return Err(ReadError::Cold);
+            }
+            let kv = from_index(Bytes::from_static(b"k"), &Entry::new(rev, 1, 1, false));
+            Ok(Some(kv.encode_to_vec().into()))
+        }
+
+        fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+            // Like the store, it finds all of them before it can fail.
+            let all = Vec::from_iter(revs.iter().map(|rev| self.get(*rev)));
+            all.into_iter().collect()
+        }
+
+        fn len(&self, _: Rev) -> Option<usize> {
+            self.lookups.update(|lookups| lookups + 1);
+            Some(1)
+        }
+    }
+
+    /// The result of a range of all keys, and the lookups that it took.
+    fn list(limit: i64, cold: Option<i64>) -> (Result<RangeResult, MvccError>, usize) {
+        let mut tree = Tree::default();
+        for main in 1..=KEYS {
+            tree.put(&main.to_be_bytes(), Rev::new(main, 0), None);
+        }
+        let lookups = Cell::new(0);
+        let reader = Reader {
+            tree: &tree,
+            records: Counted { cold, lookups },
+            revision: KEYS,
+            compacted: -1,
+        };
+        let result = reader.range(&RangeRequest {
+            key: Bytes::from_static(&[0]),
+            range_end: Bytes::from_static(&[0]),
+            limit,
+            ..RangeRequest::default()
+        });
+        (result, reader.records.lookups.get())
+    }
+
+    #[test]
+    fn a_whole_range_looks_up_each_of_its_records_once() {
+        let piece = RANGE_PIECE_KEYS as i64;
+        for limit in [piece - 1, piece, piece + 1, KEYS] {
+            let (result, lookups) = list(limit, None);
+            let result = result.unwrap();
+            assert!(result.kvs.iter().map(|kv| kv.mod_revision).eq(1..=limit));
+            assert_eq!((result.count, result.more), (KEYS, limit < KEYS));
+            assert_eq!(lookups as i64, limit);
+        }
+    }
+
+    #[test]
+    fn a_whole_range_ends_with_the_piece_that_cannot_be_read() {
+        for (cold, expected) in [(1, RANGE_PIECE_KEYS), (KEYS, KEYS as usize)] {
+            let (result, lookups) = list(0, Some(cold));
+            assert_eq!((result, lookups), (Err(ReadError::Cold.into()), expected));
+        }
     }
 }
