@@ -92,10 +92,7 @@ impl View {
         history: &'a History,
         mode: ReadMode,
     ) -> impl Iterator<Item = Result<Event, ReadError>> + 'a {
-        let find = move |rev: &Rev| match self.store.find(*rev, mode)? {
-            Some(found) => Ok(Event::of(found)),
-            None => panic!("the index names record {rev}, which the store does not have"),
-        };
+        let find = move |&rev| Ok(Event::of(record::named(rev, self.store.find(rev, mode)?)));
         history.0.iter().map(find)
     }
 
@@ -132,10 +129,7 @@ impl View {
         let Some(rev) = entry.map(|entry| entry.rev()) else {
             return Ok(None);
         };
-        match self.store.read(rev, mode)? {
-            Some(record) => Ok(Some(record)),
-            None => panic!("the index names record {rev}, which the store does not have"),
-        }
+        Ok(Some(record::named(rev, self.store.read(rev, mode)?)))
     }
 }
 

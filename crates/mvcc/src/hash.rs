@@ -21,6 +21,7 @@
 
 use crate::index::{Entry, Position, SharedTree, Tree};
 use crate::record;
+use crate::record::named;
 use crate::request::KvHash;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -129,13 +130,7 @@ impl VisibleRecords {
         if entry.main > self.compacted {
             return;
         }
-        let Some(record) = store.info(entry.rev()) else {
-            panic!(
-                "the index names record {}, which the store does not have: index and store \
-                 disagree",
-                entry.rev()
-            );
-        };
+        let record = named(entry.rev(), store.info(entry.rev()));
         self.records.insert(record.place);
     }
 

@@ -102,6 +102,20 @@ fn take_number(rest: &mut &[u8], tag: u8) -> Option<i64> {
     (number != 0).then_some(number)
 }
 
+/// What the store has for a record that the index names.
+///
+/// # Panics
+/// If it has nothing: index and store disagree.
+#[track_caller]
+pub(crate) fn named<T>(rev: Rev, found: Option<T>) -> T {
+    let Some(found) = found else {
+        panic!(
+            "the index names record {rev}, which the store does not have: index and store disagree"
+        );
+    };
+    found
+}
+
 /// Decodes a record of the store into a key-value that shares its memory.
 ///
 /// # Panics

@@ -20,7 +20,7 @@ pub use sort::SortedRange;
 
 use crate::index::{Entry, KeyRange, KeyRef};
 use crate::plan::Plan;
-use crate::record::{self, Numbers};
+use crate::record::{self, Numbers, named};
 use crate::{MvccError, RangeResult, View};
 use bytes::Bytes;
 use std::ops::ControlFlow;
@@ -483,11 +483,6 @@ fn len_of(view: &View, form: Form, key: KeyRef<'_>, entry: &Entry) -> usize {
 
 fn record_at(view: &View, rev: Rev, mode: ReadMode) -> Result<Bytes, MvccError> {
     Ok(named(rev, view.store.read(rev, mode)?))
-}
-
-/// What the store has for a record that the index names.
-fn named<T>(rev: Rev, found: Option<T>) -> T {
-    found.unwrap_or_else(|| panic!("the index names record {rev}, which the store does not have"))
 }
 
 fn numbers_of(entry: &Entry) -> Numbers {
