@@ -242,6 +242,12 @@ impl Layout {
     }
 }
 
+/// The directory of the store, relative to the root of the disk.
+#[must_use]
+pub fn store_dir() -> FilePath {
+    Layout::new().store
+}
+
 /// Creates the member of a data directory, or a new one if it is empty.
 ///
 /// # Errors

@@ -61,7 +61,7 @@ pub use applied_operations::{AppliedOperations, OPERATIONS_COUNT, operation_name
 pub use applier::{Applier, ApplierOptions};
 pub use apply_messages::{ApplyInput, ApplyOutputs, StopReason};
 pub use auth_info::AuthInfo;
-pub use boot::{BootError, Booted, Founder, Options, boot};
+pub use boot::{BootError, Booted, Founder, Options, boot, store_dir};
 pub use cluster_version::{next_version, propose_version};
 pub use compactor::{Compactor, Retention};
 pub use consensus::Consensus;

@@ -12,7 +12,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
-use tenet_base::disk::{DiskOp, DiskView as _, FilePath};
+use tenet_base::disk::{DiskOp, DiskView as _};
 use tenet_bolt::{Source, SourceError};
 use tenet_member::{EtcdDirectory, Options};
 
@@ -60,7 +60,7 @@ pub(crate) fn take_over(
     if let Err(error) = written {
         // The first error is the one to report.
         let _ = disk.run(vec![DiskOp::RemoveDir {
-            path: FilePath::new("member/store"),
+            path: tenet_member::store_dir(),
         }]);
         return Err(not_taken(roots, error));
     }

@@ -1,7 +1,7 @@
 //! Loads the values of the store into the page cache, while the member already serves.
 //!
 //! After a reboot each value would cost a read of its own, and a disk that is attached over the network
-//! allows only a few thousand a second. In order, the same disk reads ten times as many.
+//! allows only a few thousand a second. In order, each read brings many values.
 //!
 //! Nothing depends on the result. No file stays open between two steps, so a rewrite frees its space as
 //! usual; a file that cannot be read is skipped, and reported by whoever needs it.
@@ -12,8 +12,9 @@ use crate::node::Node;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
-use tenet_base::disk::{DiskView, FilePath};
+use tenet_base::disk::DiskView;
 use tenet_base::limits::{PRELOAD_BYTES_MAX, PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
+use tenet_store::{FileKind, parse_name};
 
 /// Linux shortens longer advice to the read-ahead of the disk, which is this by default.
 const ADVICE_BYTES: u64 = 128 * 1024;
@@ -52,9 +53,9 @@ fn run(node: &Node) {
 
 /// Loads segments, the newest first. Each item is one step, and says how many bytes it has loaded.
 fn steps(disk: &impl DiskView, bytes_max: u64) -> impl Iterator<Item = u64> {
-    let dir = FilePath::new("member/store");
+    let dir = tenet_member::store_dir();
     let mut names = disk.list(&dir).ok().flatten().unwrap_or_default();
-    names.retain(|name| name.ends_with(".segment"));
+    names.retain(|name| matches!(parse_name(name), Some((FileKind::Segment, _))));
     names.sort_unstable();
     let mut left = bytes_max;
     names.into_iter().rev().flat_map(move |name| {
@@ -118,8 +119,9 @@ mod tests {
 
         let store = dir.path().join("member/store");
         fs::create_dir_all(&store).unwrap();
+        let file = |end: &str| store.join(format!("00000000000000{end}"));
         for (name, len) in [("09.segment", 9), ("0a.segment", STEP + 1), ("0b.index", 5)] {
-            fs::write(store.join(name), vec![0; len as usize]).unwrap();
+            fs::write(file(name), vec![0; len as usize]).unwrap();
         }
         assert_eq!(loaded(u64::MAX), [STEP, 1, 9]);
         assert_eq!(loaded(STEP + 4), [STEP, 1, 3]);
@@ -127,7 +129,7 @@ mod tests {
 
         let mut begun = steps(&disk, u64::MAX);
         assert_eq!(begun.next(), Some(STEP));
-        fs::remove_file(store.join("0a.segment")).unwrap();
+        fs::remove_file(file("0a.segment")).unwrap();
         assert_eq!(Vec::from_iter(begun), [9]);
     }
 

@@ -60,7 +60,8 @@ pub fn path(dir: &FilePath, kind: FileKind, id: FileId) -> FilePath {
 }
 
 /// The kind and number in a file name, if it is one of the store's.
-pub(crate) fn parse_name(name: &str) -> Option<(FileKind, FileId)> {
+#[must_use]
+pub fn parse_name(name: &str) -> Option<(FileKind, FileId)> {
     let (digits, ending) = name.split_once('.')?;
     let kind = FileKind::ALL
         .into_iter()

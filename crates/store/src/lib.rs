@@ -33,7 +33,7 @@ mod view;
 
 use bytes::Bytes;
 pub use error::{ReadError, ReadMode};
-pub use file::{FileId, FileKind, SegmentMeta, path};
+pub use file::{FileId, FileKind, SegmentMeta, parse_name, path};
 pub use job::{Chunks, Done, Job, SideContents};
 pub use manifest::{Cut, IndexFile, Manifest, SideFile, is_commit};
 pub use open::{Found, OpenError, Opened, open};
