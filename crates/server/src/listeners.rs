@@ -18,8 +18,15 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct Listeners {
     pub clients: Vec<Opened>,
     pub metrics: Vec<Opened>,
+    pub peers: PeerListeners,
+}
+
+/// The sockets for peers.
+pub(crate) struct PeerListeners {
     /// In the order of `--listen-peer-urls`.
-    pub peers: Vec<Listener>,
+    pub sockets: Vec<Listener>,
+    /// It polls them, and runs all other work for peers.
+    pub runtime: Handle,
 }
 
 /// A listening socket and its role.
@@ -47,7 +54,10 @@ impl Listeners {
         Ok(Listeners {
             clients,
             metrics,
-            peers: open_for_peers(config).map_err(failed)?,
+            peers: PeerListeners {
+                sockets: open_for_peers(config).map_err(failed)?,
+                runtime: peer_runtime.clone(),
+            },
         })
     }
 }

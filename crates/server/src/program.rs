@@ -93,7 +93,7 @@ async fn run(
         // Before the index is loaded, which is most of the memory.
         tenet_heap::start();
     }
-    let mut running = Running::start(config, listeners, peer_runtime).await?;
+    let mut running = Running::start(config, listeners).await?;
     let ending = match running.ready(&mut signals).await? {
         Some(ending) => ending,
         None => {

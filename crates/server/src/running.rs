@@ -3,7 +3,7 @@
 use crate::audit::AuditLog;
 use crate::config::ServerConfig;
 use crate::init::{self, Received, Signals};
-use crate::listeners::{self, Listeners, Opened};
+use crate::listeners::{self, Listeners, Opened, PeerListeners};
 use crate::member::{self, Started, texts};
 use crate::pages::ServedPages;
 use crate::spans::Spans;
@@ -21,9 +21,8 @@ use tenet_node::{
 use tenet_runtime::Node;
 use tenet_tls::ServerTls;
 use tenet_transport::{
-    GrpcOptions, Listener, ServeOptions, Serving, connections_beside_store, connections_max,
+    GrpcOptions, ServeOptions, Serving, connections_beside_store, connections_max,
 };
-use tokio::runtime::Handle;
 use tokio::time::timeout;
 #[cfg(feature = "web")]
 use {
@@ -60,7 +59,6 @@ impl<'a> Running<'a> {
     pub(crate) async fn start(
         config: &'a ServerConfig,
         listeners: Listeners,
-        peer_runtime: &Handle,
     ) -> Result<Running<'a>, Vec<Entry>> {
         let failed = |error: String| config.start_failure(&error);
         let connections_max = connections_max().map_err(failed)?;
@@ -72,8 +70,7 @@ impl<'a> Running<'a> {
         let started = member::start(config, &peer_tls).await?;
         let node = started.node.clone();
         let settings = peer_settings(config, started, peer_tls, Arc::clone(&authenticator));
-        let peers =
-            start_peers(config, &node, settings, listeners.peers, peer_runtime).map_err(failed)?;
+        let peers = start_peers(config, &node, settings, listeners.peers).map_err(failed)?;
         log_member(config, &node);
         let (audit, audit_log) = open_audit(config).map_err(failed)?.unzip();
         let spans = config.tracing.as_ref().map(Spans::open).transpose();
@@ -217,12 +214,11 @@ fn start_peers(
     config: &ServerConfig,
     node: &Node,
     settings: PeerSettings,
-    listeners: Vec<Listener>,
-    runtime: &Handle,
+    listeners: PeerListeners,
 ) -> Result<Arc<Peers>, String> {
-    let _within = runtime.enter();
+    let _within = listeners.runtime.enter();
     let peers = Peers::start(node, settings)?;
-    listeners::serve_peers(config, &peers, listeners);
+    listeners::serve_peers(config, &peers, listeners.sockets);
     Ok(peers)
 }
 
@@ -367,14 +363,13 @@ mod tests {
     }
 
     async fn start(config: &ServerConfig, peer_runtime: &Runtime) -> Member {
-        let runtime = peer_runtime.handle();
-        let listeners = Listeners::open(config, runtime).unwrap();
+        let listeners = Listeners::open(config, peer_runtime.handle()).unwrap();
         let tls = security::for_peers(config).unwrap();
         let authenticator = Arc::new(Authenticator::new(&auth_options(config)).unwrap());
         let started = member::start(config, &tls).await.unwrap();
         let node = started.node.clone();
         let settings = peer_settings(config, started, tls, authenticator);
-        let peers = start_peers(config, &node, settings, listeners.peers, runtime).unwrap();
+        let peers = start_peers(config, &node, settings, listeners.peers).unwrap();
         node.take_part();
         Member { node, peers }
     }
