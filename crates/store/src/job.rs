@@ -13,7 +13,7 @@ use crate::ReadError;
 use crate::directory::Directory;
 use crate::file::{self, FileId, FileKind, FileWriter, SegmentMeta, SideWriter};
 use crate::manifest::{Cut, IndexFile, Manifest, SideFile};
-use crate::segment::{Segment, Stored};
+use crate::segment::{Block, Segment, Stored};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
@@ -101,6 +101,8 @@ struct Writing {
     file: FileWriter,
     segment: usize,
     at: usize,
+    /// What was read last from that segment.
+    block: Option<Block>,
 }
 
 /// The result of a job.
@@ -269,6 +271,7 @@ impl Job {
             file,
             segment: 0,
             at: 0,
+            block: None,
         });
         ops
     }
@@ -278,7 +281,7 @@ impl Job {
         while let Some(segment) = writing.source.segments.get(writing.segment) {
             if writing.at == segment.directory().len() {
                 writing.segment += 1;
-                writing.at = 0;
+                (writing.at, writing.block) = (0, None);
                 continue;
             }
             if writing.file.is_full() {
@@ -293,7 +296,7 @@ impl Job {
             let gone = |at: usize| left_out.is_some_and(|bits| bit(bits, at));
             if run.clone().any(|at| !gone(at)) {
                 // Unreadable records are marked, since the job would fail on them again and again.
-                let block = segment.block_once(run.clone());
+                let block = segment.block_once(run.clone(), writing.block.as_ref());
                 let block = block.inspect_err(|_| drop(segment.mark_damaged(run.clone())))?;
                 self.read_bytes += block.len_bytes();
                 for at in run.clone().filter(|&at| !gone(at)) {
@@ -305,6 +308,7 @@ impl Job {
                     }
                     writing.file.push(&record);
                 }
+                writing.block = Some(block);
             }
             writing.at = run.end;
         }

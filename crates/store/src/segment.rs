@@ -12,6 +12,9 @@ use tenet_base::crc;
 use tenet_base::disk::{DiskError, FilePath, FileReader, Scratch};
 use tenet_base::limits::STORE_DAMAGES_PER_FILE_MAX;
 
+/// The usual size of a page in the page cache.
+pub(crate) const PAGE_BYTES: u64 = 4 * 1024;
+
 /// The place of a record in a view. Meaningless in any other view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -226,14 +229,34 @@ impl Segment {
         self.block_by(range, |stored, span| stored.read(span, mode))
     }
 
-    /// Like [`Segment::block`], without filling the page cache.
-    pub(crate) fn block_once(&self, range: Range<usize>) -> Result<Block, ReadError> {
+    /// Like [`Segment::block`], without filling the page cache. `before` is the last block that a pass
+    /// has read from this segment.
+    ///
+    /// The system drops a page once it was read, so a page that two blocks share would be fetched twice.
+    /// Hence a read ends with a page, and the next block begins with what was left over.
+    pub(crate) fn block_once(
+        &self,
+        range: Range<usize>,
+        before: Option<&Block>,
+    ) -> Result<Block, ReadError> {
         self.block_by(range, |stored, span| {
-            let offset = stored.offset_of(span.start);
-            Ok(stored.reader.read_once(offset, span.len())?)
+            let known = before.and_then(|block| block.behind_from(span.start));
+            let known = known.unwrap_or_default();
+            if known.len() >= span.len() {
+                return Ok(known);
+            }
+            let start = stored.offset_of(span.start + known.len());
+            let end = stored.offset_of(span.end).next_multiple_of(PAGE_BYTES);
+            let end = end.min(stored.offset_of(self.directory.data_bytes()));
+            let read = stored.reader.read_once(start, (end - start) as usize)?;
+            Ok(match known.is_empty() {
+                true => read,
+                false => [known, read].concat().into(),
+            })
         })
     }
 
+    /// `read` may return more than the span.
     fn block_by(
         &self,
         range: Range<usize>,
@@ -241,13 +264,14 @@ impl Segment {
     ) -> Result<Block, ReadError> {
         let start = self.directory.span(range.start).start;
         let span = start..self.directory.span(range.end - 1).end;
-        let bytes = match &self.data {
-            Data::Memory(bytes) => bytes.slice(span),
+        let mut bytes = match &self.data {
+            Data::Memory(bytes) => bytes.slice(span.clone()),
             Data::File(stored) => read(stored, &span)?,
         };
         Ok(Block {
             range,
             start,
+            behind: bytes.split_off(span.len()),
             bytes,
         })
     }
@@ -384,9 +408,17 @@ pub(crate) struct Block {
     pub(crate) range: Range<usize>,
     start: usize,
     bytes: Bytes,
+    /// What was read beyond the last record.
+    behind: Bytes,
 }
 
 impl Block {
+    /// What was read beyond the last record, from an offset in the data on.
+    fn behind_from(&self, offset: usize) -> Option<Bytes> {
+        let skipped = offset.checked_sub(self.start + self.bytes.len())?;
+        (skipped <= self.behind.len()).then(|| self.behind.slice(skipped..))
+    }
+
     pub(crate) fn len_bytes(&self) -> u64 {
         self.bytes.len() as u64
     }

@@ -309,7 +309,7 @@ impl Iterator for Scan<'_> {
                     self.read_bytes = (self.read_bytes * 4).min(READ_BYTES.1);
                     let block = match self.mode {
                         Some(mode) => segment.block(run, mode),
-                        None => segment.block_once(run),
+                        None => segment.block_once(run, self.block.as_ref()),
                     };
                     match block {
                         Ok(block) => {
@@ -334,16 +334,25 @@ impl Iterator for Scan<'_> {
 mod tests {
     use super::*;
     use crate::directory::DirectoryBuilder;
-    use crate::segment::Stored;
+    use crate::file::HEADER_BYTES;
+    use crate::segment::{PAGE_BYTES, Stored};
+    use std::ops::Range;
+    use std::sync::Mutex;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use tenet_base::crc;
     use tenet_base::disk::{DiskError, FilePath, FileReader};
+    use tenet_base::world::SplitMix64;
+    use tenet_base::{Rng as _, crc};
 
-    /// A file of zeros that can only be read once, and counts the bytes.
-    #[derive(Debug, Default)]
-    struct Zeros(AtomicUsize);
+    /// A file whose pages can only be read once, in order.
+    #[derive(Debug)]
+    struct Once {
+        content: Bytes,
+        next_page: Mutex<u64>,
+        /// Of all files.
+        read_bytes: Arc<AtomicUsize>,
+    }
 
-    impl FileReader for Zeros {
+    impl FileReader for Once {
         fn read(&self, _: u64, _: usize) -> Result<Bytes, DiskError> {
             panic!("a read that fills the cache")
         }
@@ -352,49 +361,61 @@ mod tests {
             Ok(None)
         }
 
-        fn read_once(&self, _: u64, len: usize) -> Result<Bytes, DiskError> {
-            self.0.fetch_add(len, Ordering::Relaxed);
-            Ok(vec![0; len].into())
+        fn read_once(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+            let mut next_page = self.next_page.lock().unwrap();
+            assert!(offset / PAGE_BYTES >= *next_page, "a page is read again");
+            *next_page = (offset + len as u64).div_ceil(PAGE_BYTES);
+            self.read_bytes.fetch_add(len, Ordering::Relaxed);
+            Ok(self.content.slice(offset as usize..offset as usize + len))
         }
     }
 
-    /// Some segments with records of 5,000 bytes.
-    fn stored() -> (View, Vec<Rev>, Arc<Zeros>) {
-        let file = Arc::new(Zeros::default());
+    /// Some segments with records of these lengths, and the bytes that were read from them.
+    fn stored(lens: Range<u64>) -> (View, Vec<Rev>, Arc<AtomicUsize>) {
+        let (mut rng, read_bytes) = (SplitMix64::new(lens.end), Arc::default());
         let revs = Vec::from_iter((2..602).map(|main| Rev::new(main, 0)));
         let segment = |revs: &[Rev]| {
             let mut directory = DirectoryBuilder::default();
+            let mut content = vec![0; HEADER_BYTES as usize];
             for rev in revs {
-                let end = directory.end() + 5_000;
-                directory.push(*rev, false, end, crc::crc32c(&[0; 5_000]));
+                let len = lens.start + rng.below(lens.end - lens.start);
+                let record = Vec::from_iter((0..len).map(|_| rng.below(256) as u8));
+                let end = directory.end() + record.len();
+                directory.push(*rev, false, end, crc::crc32c(&record));
+                content.extend(record);
             }
-            let stored = Stored::new(FilePath::new("zeros"), Arc::clone(&file) as _);
+            let file = Once {
+                content: content.into(),
+                next_page: Mutex::default(),
+                read_bytes: Arc::clone(&read_bytes),
+            };
+            let stored = Stored::new(FilePath::new("once"), Arc::new(file));
             Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
         };
         let view = View {
             sealed: Arc::new(revs.chunks(140).map(segment).collect()),
             tail: Arc::default(),
         };
-        (view, revs, file)
+        (view, revs, read_bytes)
     }
 
     #[test]
     fn unwanted_records_are_read_only_in_short_gaps() {
-        // Of each so many one is wanted; then so many of the 600 are read.
-        for (each, read) in [(1, 600..=600), (3, 550..=599), (8, 75..=75), (300, 2..=2)] {
-            let (view, mut revs, file) = stored();
+        // Of each so many one is wanted; then so many of the 600 are read, with the rest of their pages.
+        for (each, read) in [(1, 600..=600), (3, 550..=599), (8, 75..=136), (300, 2..=3)] {
+            let (view, mut revs, read_bytes) = stored(5_000..5_001);
             let mut scan = view.scan_once(Rev::MIN, ReadAhead::default());
             let found = std::iter::from_fn(|| scan.next_wanted(|info| info.rev.main % each == 0));
             revs.retain(|rev| rev.main % each == 0);
             assert_eq!(Vec::from_iter(found.map(|one| one.unwrap().rev)), revs);
-            let records = file.0.load(Ordering::Relaxed) / 5_000;
+            let records = read_bytes.load(Ordering::Relaxed) / 5_000;
             assert!(read.contains(&records), "{records} for one of {each}");
         }
     }
 
     #[test]
     fn a_pass_in_parts_reads_each_byte_once() {
-        let (view, revs, file) = stored();
+        let (view, revs, read_bytes) = stored(5_000..5_001);
         let mut ahead = ReadAhead::default();
         for part in revs.chunks(21) {
             let mut scan = view.scan_once(part[0], ahead);
@@ -403,6 +424,26 @@ mod tests {
             }
             ahead = scan.pause();
         }
-        assert_eq!(file.0.load(Ordering::Relaxed), revs.len() * 5_000);
+        assert_eq!(read_bytes.load(Ordering::Relaxed), revs.len() * 5_000);
+    }
+
+    /// The checksums tell whether the bytes are the right ones.
+    #[test]
+    fn blocks_of_any_length_and_distance_share_their_pages() {
+        let mut rng = SplitMix64::new(1);
+        for len_max in [50, 700, 3_000, 9_000] {
+            let (view, ..) = stored(1..len_max);
+            for (number, Placed { segment, .. }) in view.sealed.iter().enumerate() {
+                let (mut at, mut before) = (0, None);
+                while at < segment.directory().len() {
+                    let run = segment.run_of(at, rng.below(4 * len_max) as usize);
+                    let block = segment.block_once(run.clone(), before.as_ref()).unwrap();
+                    for at in run.clone() {
+                        assert_eq!(segment.record_of(number, at, &block).err(), None);
+                    }
+                    (at, before) = (run.end + rng.below(3) as usize, Some(block));
+                }
+            }
+        }
     }
 }
