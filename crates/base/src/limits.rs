@@ -428,6 +428,8 @@ pub const SNAPSHOT_STEPS_WAITING_MAX: usize = 2;
 /// Bytes of a saved snapshot between two syncs, for each millisecond that a sync takes at best, and at
 /// least; at most [`STORE_UNSYNCED_BYTES_MAX`].
 pub const SNAPSHOT_SAVE_STEP_BYTES: u64 = 512 * 1024;
+/// Messages of a saved snapshot that wait to be written.
+pub const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;
 /// The newest values of a received snapshot that are left in the page cache. All of a large one would
 /// push out everything else that the machine uses.
 pub const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;

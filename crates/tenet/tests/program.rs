@@ -10,6 +10,8 @@ mod lab;
 mod log_level;
 #[path = "program/preload.rs"]
 mod preload;
+#[path = "program/snapshot_pipe.rs"]
+mod snapshot_pipe;
 #[path = "program/steps.rs"]
 mod steps;
 #[path = "program/up.rs"]

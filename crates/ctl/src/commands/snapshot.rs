@@ -1,21 +1,27 @@
-//! `snapshot save`: saves a snapshot of one member to a file.
+//! `snapshot save`: saves a snapshot of one member to a file or a pipe.
 //!
 //! The file gets its final name only when it is complete, durable, and matches the SHA-256 that the
-//! member sent after it. etcdctl only checks the length.
+//! member sent after it. etcdctl only checks the length. A pipe or a device is never replaced, but
+//! written; then only the exit code tells whether the snapshot is whole.
 
+use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path as FilePath;
 use std::time::{Duration, Instant};
 
 use ring::digest::{Context, SHA256};
-use tenet_base::limits::{SNAPSHOT_SAVE_STEP_BYTES, STORE_UNSYNCED_BYTES_MAX};
+use tenet_base::limits::{
+    SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES, STORE_UNSYNCED_BYTES_MAX,
+};
 use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_client::Client;
+use tokio::sync::mpsc;
 
 use super::{print_line, restore_keys};
 use crate::failure::{Exit, Failure, error_text};
@@ -36,6 +42,8 @@ pub(super) static COMMAND: Command = Command {
 };
 
 static SAVE: Command = Command {
+    long: "The file may be /dev/stdout or a named pipe. Nothing else is printed then, and the exit\n\
+           code tells whether the snapshot is whole.",
     run: Run::Now(save),
     ..Command::below(
         "save",
@@ -57,6 +65,12 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
             format!("snapshot must be requested to one selected node, not multiple [{endpoints}]");
         return Err(interrupted(text));
     }
+    // Before the deadline starts, since a named pipe waits for its reader.
+    let pipe = open_pipe(path).map_err(|error| not_opened(path, &error))?;
+    if pipe.as_ref().is_some_and(File::is_terminal) {
+        let text = format!("{path} is a terminal: redirect the snapshot to a pipe or a file");
+        return Err(Failure::new(Exit::BadArgs, text));
+    }
     let mut client = session.client().map_err(|failure| Failure {
         exit: Exit::Interrupted,
         ..failure
@@ -65,8 +79,33 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
     if invocation.settings.get(&COMMAND_TIMEOUT).is_given() {
         client = client.with_deadline(invocation.deadline());
     }
+    match pipe {
+        // Log lines would end up within the snapshot after `2>&1`.
+        Some(mut pipe) => fetch(&session, &client, || {}, |blob| pipe.write_all(blob)).map(drop),
+        None => save_file(&session, &client, path),
+    }
+}
+
+/// Opens `path` if it stands for standard output, a named pipe or a character device.
+fn open_pipe(path: &str) -> io::Result<Option<File>> {
+    let (Ok(name), Ok(target)) = (fs::symlink_metadata(path), fs::metadata(path)) else {
+        return Ok(None);
+    };
+    // It cannot be opened again if it is a socket, or belongs to another user.
+    let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let identity = |file: &fs::Metadata| (file.dev(), file.ino());
+    if !name.is_file() && identity(&target) == identity(&output.metadata()?) {
+        return Ok(Some(output));
+    }
+    let is_pipe = target.file_type().is_fifo() || target.file_type().is_char_device();
+    is_pipe
+        .then(|| OpenOptions::new().write(true).open(path))
+        .transpose()
+}
+
+fn save_file(session: &Session, client: &Client, path: &str) -> Result<(), Failure> {
     let part = format!("{path}.part");
-    let saved = fetch(&session, &client, &part).and_then(|version| {
+    let saved = write_part(session, client, &part).and_then(|version| {
         fs::rename(&part, path).map_err(|error| {
             let error = go_error("rename", &part, &error);
             interrupted(format!("could not rename {part} to {path} ({error})"))
@@ -78,7 +117,7 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
         let _ = fs::remove_file(&part);
     }
     let version = saved?;
-    log(&Entry::new(Level::Info, "saved").with("path", path.as_str()));
+    log(&Entry::new(Level::Info, "saved").with("path", path));
     print_line(&format!("Snapshot saved at {path}"))?;
     match version.is_empty() {
         true => Ok(()),
@@ -87,55 +126,71 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
 }
 
 /// Writes a snapshot to the file `part`, and returns the version of the member.
-fn fetch(session: &Session, client: &Client, part: &str) -> Result<String, Failure> {
+fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, Failure> {
     let file = OpenOptions::new()
         .write(true)
         .create(true)
         .truncate(true)
         .mode(0o600)
         .open(part);
-    let file = file.map_err(|error| {
-        let error = go_error("open", part, &error);
-        interrupted(format!("could not open {part} ({error})"))
-    })?;
+    let mut file = PartFile {
+        file: file.map_err(|error| not_opened(part, &error))?,
+        unsynced_bytes: 0,
+        fastest_sync: Duration::MAX,
+    };
     log(&Entry::new(Level::Info, "created temporary db file").with("path", part));
     let began = Instant::now();
     let endpoint = session.config.endpoints[0].as_str();
-    let mut fetched = Fetched::new(file);
-    session.wait(async {
-        let mut snapshot = client
-            .snapshot()
-            .await
-            .map_err(|error| interrupted(error_text(&error)))?;
-        log(&Entry::new(Level::Info, "fetching snapshot").with("endpoint", endpoint));
-        loop {
-            match snapshot.next().await {
-                Ok(Some(message)) => {
-                    fetched.version = message.version;
-                    fetched.take(&message.blob).map_err(not_written)?;
-                }
-                Ok(None) => return Ok(()),
-                Err(error) => return Err(not_written(error_text(&error))),
+    let opened = || log(&Entry::new(Level::Info, "fetching snapshot").with("endpoint", endpoint));
+    let (bytes, version) = fetch(session, client, opened, |blob| file.write(blob))?;
+    let synced = file.file.sync_all();
+    synced.map_err(|error| interrupted(format!("could not fsync snapshot: {error}")))?;
+    let took = i64::try_from(began.elapsed().as_nanos()).unwrap_or(i64::MAX);
+    log(&Entry::new(Level::Info, "fetched snapshot")
+        .with("endpoint", endpoint)
+        .with("size", bytes_si(bytes))
+        .with("took", GoDuration(took).to_string())
+        .with("etcd-version", version.as_str()));
+    Ok(version)
+}
+
+/// Passes a snapshot to `write` and verifies it. Returns its length and the version of the member.
+///
+/// `write` has a thread of its own, so that the connection stays alive while a disk or a pipe stalls.
+fn fetch(
+    session: &Session,
+    client: &Client,
+    opened: impl FnOnce(),
+    mut write: impl FnMut(&[u8]) -> io::Result<()> + Send,
+) -> Result<(u64, String), Failure> {
+    let (blobs, mut waiting) = mpsc::channel::<Bytes>(SNAPSHOT_SAVE_BLOBS_MAX);
+    let receive = async move {
+        let snapshot = client.snapshot().await;
+        let mut snapshot = snapshot.map_err(|error| interrupted(error_text(&error)))?;
+        opened();
+        let (mut fetched, broken) = (Fetched::new(), |error| not_written(error_text(&error)));
+        while let Some(message) = snapshot.next().await.map_err(broken)? {
+            fetched.version = message.version;
+            fetched.take(&message.blob);
+            if blobs.send(message.blob).await.is_err() {
+                break;
             }
         }
-    })?;
-    fetched.finish().map(|(bytes, version)| {
-        let took = i64::try_from(began.elapsed().as_nanos()).unwrap_or(i64::MAX);
-        log(&Entry::new(Level::Info, "fetched snapshot")
-            .with("endpoint", endpoint)
-            .with("size", bytes_si(bytes))
-            .with("took", GoDuration(took).to_string())
-            .with("etcd-version", version.as_str()));
-        version
+        fetched.finish()
+    };
+    std::thread::scope(|scope| {
+        let mut blobs = std::iter::from_fn(move || waiting.blocking_recv());
+        let writer = scope.spawn(move || blobs.try_for_each(|blob| write(&blob)));
+        let fetched = session.wait(receive);
+        // A failed write comes first, since it cuts the snapshot short.
+        let written = writer.join().expect("writing does not panic");
+        written.map_err(not_written).and(fetched)
     })
 }
 
 /// A snapshot that is being received.
 struct Fetched {
-    file: File,
     bytes: u64,
-    synced_bytes: u64,
-    fastest_sync: Duration,
     sum: Context,
     /// The last bytes, which may be the checksum.
     tail: Vec<u8>,
@@ -143,43 +198,24 @@ struct Fetched {
 }
 
 impl Fetched {
-    fn new(file: File) -> Fetched {
+    fn new() -> Fetched {
         Fetched {
-            file,
             bytes: 0,
-            synced_bytes: 0,
-            fastest_sync: Duration::MAX,
             sum: Context::new(&SHA256),
             tail: Vec::new(),
             version: String::new(),
         }
     }
 
-    fn take(&mut self, blob: &[u8]) -> Result<(), String> {
+    fn take(&mut self, blob: &[u8]) {
         self.bytes += blob.len() as u64;
         self.tail.extend_from_slice(blob);
         let summed = self.tail.len().saturating_sub(SUM_BYTES);
         self.sum.update(&self.tail[..summed]);
         self.tail.drain(..summed);
-        self.write(blob).map_err(|error| error.to_string())
     }
 
-    /// Writes and syncs in small steps. A backup often shares a disk with a member, whose log would
-    /// wait for one sync of the whole file.
-    fn write(&mut self, blob: &[u8]) -> std::io::Result<()> {
-        self.file.write_all(blob)?;
-        if self.bytes - self.synced_bytes >= step_bytes(self.fastest_sync) {
-            let began = Instant::now();
-            self.file.sync_data()?;
-            self.fastest_sync = self.fastest_sync.min(began.elapsed());
-            // A backup must not push the member's values out of the page cache. An error is harmless.
-            let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
-            self.synced_bytes = self.bytes;
-        }
-        Ok(())
-    }
-
-    /// Verifies and syncs the snapshot, and returns its length and version.
+    /// Verifies the snapshot, and returns its length and version.
     fn finish(self) -> Result<(u64, String), Failure> {
         let bytes = self.bytes;
         if !has_sum(bytes) {
@@ -194,10 +230,32 @@ impl Fetched {
                 digits(found.as_ref())
             )));
         }
-        self.file
-            .sync_all()
-            .map_err(|error| interrupted(format!("could not fsync snapshot: {error}")))?;
         Ok((bytes, self.version))
+    }
+}
+
+/// The file of a snapshot that does not have its final name yet.
+struct PartFile {
+    file: File,
+    unsynced_bytes: u64,
+    fastest_sync: Duration,
+}
+
+impl PartFile {
+    /// Writes and syncs in small steps. A backup often shares a disk with a member, whose log would
+    /// wait for one sync of the whole file.
+    fn write(&mut self, blob: &[u8]) -> io::Result<()> {
+        self.file.write_all(blob)?;
+        self.unsynced_bytes += blob.len() as u64;
+        if self.unsynced_bytes >= step_bytes(self.fastest_sync) {
+            let began = Instant::now();
+            self.file.sync_data()?;
+            self.fastest_sync = self.fastest_sync.min(began.elapsed());
+            // A backup must not push the member's values out of the page cache. An error is harmless.
+            let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
+            self.unsynced_bytes = 0;
+        }
+        Ok(())
     }
 }
 
@@ -215,6 +273,11 @@ fn sync_parent(path: &str) {
     if let Ok(dir) = File::open(parent.unwrap_or(FilePath::new("."))) {
         let _ = dir.sync_all();
     }
+}
+
+fn not_opened(path: &str, error: &io::Error) -> Failure {
+    let error = go_error("open", path, error);
+    interrupted(format!("could not open {path} ({error})"))
 }
 
 fn not_written(reason: impl std::fmt::Display) -> Failure {
