@@ -10,6 +10,7 @@
 mod bare_disk;
 mod costs;
 mod earlier;
+mod free_pages;
 mod lists;
 mod measure;
 mod others;

@@ -9,12 +9,14 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::fs::{Advice, fadvise};
 use serde_json::{Value, json};
 
+use super::free_pages::Reports;
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::Contender;
-use super::stalls::worst;
+use super::stalls::summary;
 use super::steal::Ticks;
 use crate::Failure;
 use crate::repo::Repo;
@@ -22,12 +24,15 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 The control for [stalls](#stalls): the same disk without a server. 1,000 records a second are due, and each waits for the next write and sync of one block of 4 kB.
-Beside that, a thread writes files of 8 MiB and syncs each MiB, at about the rates of a snapshot and of `defrag`. It reads nothing. The worst window of 10 s counts.
+Beside that, a thread writes files of 8 MiB and syncs each MiB, at about the rates of a snapshot and of `defrag`. It reads nothing, and leaves nothing in the page cache. The worst window of 10 s counts.
+The last row writes no files. A virtual machine with free page reporting hands freed memory back to its host, and its disk may wait for each of these `reports`. Evicting files from the page cache frees memory too.
 
 ";
 
 const RECORD_INTERVAL: Duration = Duration::from_millis(1);
 const FILE_MIB: u32 = 8;
+/// Memory that is freed for each millisecond of a window, so that a quick run needs little.
+const FREED_BYTES_PER_MS: usize = 200_000;
 
 /// What is written beside the log.
 struct Load {
@@ -43,9 +48,9 @@ const LOADS: [Load; 3] = [
         windows: 3,
     },
     Load {
-        scenario: "syncs beside 100 s of writing 128 MiB/s",
+        scenario: "syncs beside 60 s of writing 128 MiB/s",
         mib_per_second: 128,
-        windows: 10,
+        windows: 6,
     },
     Load {
         scenario: "syncs beside 30 s of replacing those files at 200 MiB/s",
@@ -82,13 +87,20 @@ fn measure(folder: &Path, window: Duration) -> io::Result<Vec<Measured>> {
         thread::scope(|scope| {
             let writing = scope.spawn(|| write_files(folder, load, window * load.windows));
             let windows = (0..load.windows).map(|_| probe(window, sync));
-            let report = worst(windows.collect::<io::Result<_>>()?);
+            let report = summary(&windows.collect::<io::Result<Vec<_>>>()?);
             writing.join().expect("the writer does not panic")?;
             let scenario = load.scenario;
             Ok(Measured { scenario, report })
         })
     };
-    LOADS.iter().map(beside).collect()
+    let mut measured = LOADS.iter().map(beside).collect::<io::Result<Vec<_>>>()?;
+    let freed_bytes = FREED_BYTES_PER_MS * window.as_millis() as usize;
+    drop(std::hint::black_box(vec![1_u8; freed_bytes]));
+    measured.push(Measured {
+        scenario: "syncs after freeing 2 GB of memory",
+        report: summary(&[probe(window, sync)?]),
+    });
+    Ok(measured)
 }
 
 /// Writes numbered files for a time, no faster than the rate of the load.
@@ -104,6 +116,7 @@ fn write_files(folder: &Path, load: &Load, time: Duration) -> io::Result<()> {
             let step = Instant::now();
             file.write_all(&piece)?;
             file.sync_data()?;
+            fadvise(&file, 0, None, Advice::DontNeed)?;
             thread::sleep(interval.saturating_sub(step.elapsed()));
         }
     }
@@ -112,7 +125,7 @@ fn write_files(folder: &Path, load: &Load, time: Duration) -> io::Result<()> {
 
 /// Reports how long the records of one window wait from the time when they are due.
 fn probe(window: Duration, mut sync: impl FnMut() -> io::Result<()>) -> io::Result<Value> {
-    let (began, ticks) = (Instant::now(), Ticks::now());
+    let (reports, ticks, began) = (Reports::now(), Ticks::now(), Instant::now());
     let (mut due, mut waits) = (Duration::ZERO, Vec::new());
     while due < window {
         thread::sleep(due.saturating_sub(began.elapsed()));
@@ -131,6 +144,7 @@ fn probe(window: Duration, mut sync: impl FnMut() -> io::Result<()>) -> io::Resu
         "latency_us": { "p99": us(990), "p99.9": us(999) },
     });
     ticks.note_in(&mut report);
+    reports.note_in(&mut report);
     Ok(report)
 }
 

@@ -113,6 +113,13 @@ const PER_KEY_AGAIN: Figure = finding(
 );
 
 const STEAL: Figure = finding("steal, %", "/findings/steal_percent");
+const REPORTS: Figure = finding("reports", "/findings/free_page_reports");
+const CALM: Figure = finding("calm windows, %", "/findings/calm_percent");
+const CALM_P999: Figure = Figure {
+    name: "p99.9 when calm, ms",
+    pointer: "/findings/calm_latency_us/p99.9",
+    scale: 1e-3,
+};
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
 
 const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
@@ -134,8 +141,6 @@ const fn finding(name: &'static str, pointer: &'static str) -> Figure {
 /// The numbers that are shown for a scenario of the store.
 fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
     Some(match scenario {
-        scenario if scenario.starts_with("at size: puts") => &[P99, P999, STEAL, WORK],
-        scenario if scenario.starts_with("at size") => &[P99, P999],
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
         scenario if scenario.starts_with("list of keys") => &[CPU, P50],
@@ -236,10 +241,10 @@ fn section(raw: &Value) -> String {
         Some("costs") => costs_table(COSTS, raw),
         Some("tracing") => costs_table(TRACING, raw),
         Some("threads") => threads_table(raw),
-        Some("stalls") => super::stalls::METHOD.to_owned() + &servers_table(raw),
+        Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),
-        Some("bare-disk") => bare_disk_table(raw),
+        Some("bare-disk") => windows_table(super::bare_disk::METHOD, &[], raw),
         Some("others") => others_table(raw),
         _ => servers_table(raw),
     };
@@ -320,16 +325,28 @@ fn others_table(raw: &Value) -> String {
     text
 }
 
-fn bare_disk_table(raw: &Value) -> String {
-    let figures = [&P99, &P999, &STEAL];
-    let names = figures.map(|figure| figure.name).join(" | ");
-    let mut text = super::bare_disk::METHOD.to_owned();
-    let _ = writeln!(text, "| scenario | {names} |\n|---|---|---|---|");
+/// A table of the worst windows. A start, which has none, follows as a sentence.
+fn windows_table(method: &str, more: &[Figure], raw: &Value) -> String {
+    let figures = [P99, P999, STEAL, REPORTS, CALM, CALM_P999];
+    let figures = figures.iter().chain(more);
+    let names = Vec::from_iter(figures.clone().map(|figure| figure.name));
+    let (rule, names) = ("---|".repeat(names.len()), names.join(" | "));
+    let mut text = format!("{method}| scenario | {names} |\n|---|{rule}\n");
+    let (tenet, mut below) = (Kind::Tenet.name(), String::new());
     for (scenario, runs) in by_scenario(raw) {
-        let cells = figures.map(|figure| cell(spread_of(figure, &runs, Kind::Tenet.name())));
+        let spread = |figure| spread_of(figure, &runs, tenet);
+        if let Some(start) = spread(&START) {
+            let _ = writeln!(below, "\nA {scenario}, {}: {start}.", START.name);
+            continue;
+        }
+        let cells = Vec::from_iter(figures.clone().map(spread).map(cell));
         let _ = writeln!(text, "| {scenario} | {} |", cells.join(" | "));
+        let failed = runs.get(tenet).and_then(|runs| failed_percent(runs));
+        if let Some(percent) = failed.filter(|percent| *percent > 0.0) {
+            let _ = writeln!(below, "\nFailed {scenario}: {percent:.1} %.");
+        }
     }
-    text
+    text + &below
 }
 
 /// One finding of all runs of a scenario.

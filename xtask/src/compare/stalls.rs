@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::free_pages::{Reports, is_calm};
 use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
@@ -19,9 +20,9 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
-`steal` is the CPU time that the host of the virtual machine took in that window.
-The snapshot is saved to the member's disk, and the new member shares its disk and its core.
-Both write more than 10 GB; [bare-disk](#bare-disk) shows what that does to the disk without a server.
+`steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
+A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
+The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
@@ -94,25 +95,32 @@ fn beside(
         }
         let took = working.join().expect("the work does not panic")?;
         let (puts, gets): (Vec<_>, Vec<_>) = windows.into_iter().map(Into::into).unzip();
-        let mut reports = [worst(puts), worst(gets)];
+        let mut reports = [summary(&puts), summary(&gets)];
         reports[0]["findings"]["work_s"] = took.as_secs_f64().into();
         Ok(reports)
     })
 }
 
-/// The worst window. Errors are worse than any delay.
-pub(super) fn worst(windows: Vec<Value>) -> Value {
+/// The worst of at least one window, with the share of calm ones and the worst of those.
+pub(super) fn summary(windows: &[Value]) -> Value {
+    let calm = windows.iter().filter(|window| is_calm(window));
+    let mut report = worst(windows.iter()).expect("there is a window").clone();
+    let findings = &mut report["findings"];
+    findings["calm_percent"] = (100 * calm.clone().count() / windows.len()).into();
+    findings["calm_latency_us"] = worst(calm).map(|calm| calm["latency_us"].clone()).into();
+    report
+}
+
+/// Errors are worse than any delay.
+fn worst<'a>(windows: impl Iterator<Item = &'a Value>) -> Option<&'a Value> {
     let errors = |report: &Value| report["errors"].as_object().map_or(0, serde_json::Map::len);
     let delay = |report: &Value| report["latency_us"]["p99.9"].as_f64().unwrap_or(0.0);
-    let worse = |a: &Value, b: &Value| {
+    let worse = |a: &&Value, b: &&Value| {
         errors(a)
             .cmp(&errors(b))
             .then(delay(a).total_cmp(&delay(b)))
     };
-    windows
-        .into_iter()
-        .max_by(worse)
-        .expect("there is a window")
+    windows.max_by(worse)
 }
 
 /// Runs puts and gets for one window.
@@ -125,12 +133,17 @@ fn probe(
     // With the same seed the gets would find what was just put or read.
     let seed = new_seed();
     let load = format!("--conns 2 --clients 100 --warm-up 0s --duration {window:?} --seed {seed}");
+    let reports = Reports::now();
     let puts = bench.start(server, &format!("put {} --rate 1000 {load}0", space.words))?;
     let gets = bench.start(
         server,
         &format!("range {} --rate 500 {load}1", space.key_words()),
     )?;
-    Ok([puts.report()?, gets.report()?])
+    let mut both = [puts.report()?, gets.report()?];
+    for window in &mut both {
+        reports.note_in(window);
+    }
+    Ok(both)
 }
 
 #[cfg(test)]
@@ -141,8 +154,21 @@ mod tests {
     fn the_slowest_window_counts_unless_calls_failed_in_another() {
         let window = |us: u64, errors| json!({ "latency_us": { "p99.9": us }, "errors": errors });
         let mut windows = Vec::from([5, 400, 20].map(|us| window(us, json!({}))));
-        assert_eq!(worst(windows.clone()), windows[1]);
+        assert_eq!(worst(windows.iter()), windows.get(1));
         windows.insert(0, window(1, json!({ "timeout": 1 })));
-        assert_eq!(worst(windows.clone()), windows[0]);
+        assert_eq!(worst(windows.iter()), windows.first());
+    }
+
+    #[test]
+    fn the_worst_calm_window_stands_beside_the_worst_of_all() {
+        let windows = [(400, 3), (2, 1), (5, 0), (20, 0)].map(|(us, reports)| {
+            json!({ "latency_us": { "p99.9": us }, "findings": { "free_page_reports": reports } })
+        });
+        for (count, percent, calm) in [(4, 50, json!({ "p99.9": 20 })), (2, 0, Value::Null)] {
+            let report = summary(&windows[..count]);
+            assert_eq!(report["latency_us"]["p99.9"], 400);
+            assert_eq!(report["findings"]["calm_percent"], percent);
+            assert_eq!(report["findings"]["calm_latency_us"], calm);
+        }
     }
 }
