@@ -44,7 +44,7 @@ function startServer(binary: string): { process: ChildProcess; url: Promise<stri
 export async function openPage(lab: Lab, hash = "", options: BrowserContextOptions = {}) {
   const context = await lab.browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
   const page = await context.newPage();
-  page.setDefaultTimeout(15_000);
+  page.setDefaultTimeout(30_000);
   const faults = faultsOf(page, lab.url);
   await page.goto(lab.url + hash);
   return { page, faults };

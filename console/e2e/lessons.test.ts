@@ -7,6 +7,12 @@ import { lessons } from "../src/lab/lessons/index.ts";
 import { fromLink } from "../src/lab/link.ts";
 import { numberOf, openPage, startLab, type Lab } from "./lab.ts";
 
+/**
+ * The time on the lab's clock after which a lesson is stuck; the longest takes 5 s. Real time would not
+ * do: the lab advances by frames, and a busy machine draws few.
+ */
+const LESSON_US_MAX = 30_000_000;
+
 /** With RECORD=1, stores the runs for the lesson tests that need no browser. */
 async function record(id: string, url: string) {
   const { input, at_ms } = fromLink(new URL(url).hash)!;
@@ -20,8 +26,7 @@ let lab: Lab;
 beforeAll(async () => void (lab = await startLab()));
 afterAll(() => lab.end());
 
-// Concurrent, since a lesson mostly waits for elections.
-test.concurrent.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id }) => {
+test.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id }) => {
   const { page, faults } = await openPage(lab);
   await page.click("[data-lessons]");
   await page.click(`[data-lesson-link="${id}"]`);
@@ -31,7 +36,6 @@ test.concurrent.each(lessons.map(({ id, title }) => ({ id, title })))("$title", 
   const steps = lessons.find((lesson) => lesson.id === id)!.steps.length;
   const offer = guide.locator("[data-offer]");
   let taken = "";
-  const deadline = Date.now() + 75_000;
   while ((await numberOf(page, "[data-lesson]", "data-done")) < steps) {
     const now = `${await guide.getAttribute("data-done")} ${(await offer.count()) ? await offer.textContent({ timeout: 500 }).catch(() => "") : ""}`;
     // Each offer is used once. Then time must pass until the step is done.
@@ -40,7 +44,7 @@ test.concurrent.each(lessons.map(({ id, title }) => ({ id, title })))("$title", 
       await offer.click({ timeout: 2000 }).catch(() => (taken = ""));
     }
     await page.waitForTimeout(50);
-    if (Date.now() > deadline) {
+    if ((await numberOf(page, "[data-now]", "data-now")) > LESSON_US_MAX) {
       throw new Error(
         `stuck after ${now}: ${await page.locator("[data-caption]").textContent()}; ${page.url()}`,
       );

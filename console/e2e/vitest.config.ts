@@ -6,11 +6,12 @@ const only = process.env.ONLY;
 
 export default defineConfig({
   test: {
-    maxConcurrency: 4,
     // Files run one after the other, since they share one browser, one server and two processors.
     fileParallelism: false,
-    testTimeout: 90_000,
-    hookTimeout: 60_000,
+    // These only end a test that hangs. Beside other stages of CI a test takes ten times as long.
+    testTimeout: 240_000,
+    hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000 } },
     projects: [
       {
         extends: true,
@@ -23,9 +24,6 @@ export default defineConfig({
           include: [only ?? "e2e/console/*.test.ts"],
           exclude: ["e2e/*.ts"],
           globalSetup: "e2e/console/setup.ts",
-          testTimeout: 240_000,
-          hookTimeout: 120_000,
-          expect: { poll: { timeout: 30_000 } },
         },
       },
     ],
