@@ -1,14 +1,13 @@
 //! Tests the store against a plain map, on a disk in memory.
 
+mod reads;
+
 use crate::{
     CachedView, Cut, Job, ReadError, RecordSet, Records, Rev, SideContents, Store, View, open,
 };
 use bytes::Bytes;
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::Range;
-use std::sync::Arc;
-use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
+use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_disk::{MemoryDisk, MemoryScratch};
 use tenet_base::memory_drafts::MemoryDrafts;
@@ -70,7 +69,7 @@ fn run(job: Job, store: &mut Store, disk: &mut MemoryDisk) {
 }
 
 /// Opens the store on disk and releases the records that neither the index names nor come after it.
-fn reopen(disk: &MemoryDisk) -> Option<(Store, i64)> {
+fn reopen(disk: &dyn DiskView) -> Option<(Store, i64)> {
     let found = open(disk, &dir()).expect("intact");
     let opened = found.store?;
     let mut store = opened.store;
@@ -622,61 +621,4 @@ fn a_large_flush_writes_files_of_the_usual_size() {
     let view = reopen(&disk).expect("flushed").0.view();
     assert_eq!(view.sealed.len(), 2);
     assert!(contents(&view) == model);
-}
-
-/// A disk on which a segment can be read only where that was announced.
-struct Announced<'a> {
-    disk: &'a MemoryDisk,
-    ranges: RefCell<Vec<(FilePath, Range<u64>)>>,
-}
-
-impl DiskView for Announced<'_> {
-    fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
-        self.disk.list(dir)
-    }
-
-    fn len(&self, path: &FilePath) -> Result<Option<u64>, DiskError> {
-        self.disk.len(path)
-    }
-
-    fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let covers = |(file, range): &(FilePath, Range<u64>)| {
-            file == path && range.start <= offset && offset + len as u64 <= range.end
-        };
-        let is_announced = self.ranges.borrow().iter().any(covers);
-        let is_segment = path.as_str().ends_with(".segment");
-        assert!(is_announced || !is_segment, "{len} at {offset} of {path}");
-        self.disk.read_at(path, offset, len)
-    }
-
-    fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
-        self.disk.open(path)
-    }
-
-    fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
-        let mut ranges = self.ranges.borrow_mut();
-        ranges.push((path.clone(), offset..offset + len));
-    }
-}
-
-#[test]
-fn opening_announces_what_it_reads_of_segments_and_little_more() {
-    let (mut store, mut disk) = (new_store(), MemoryDisk::default());
-    let (flushes, records) = (50, 100);
-    for main in (1 << 40..).take(flushes * records) {
-        store.append(Rev::new(main, 0), false, |out| out.extend([7; 1_000]));
-        if store.appended_since_index() == records as u64 {
-            let job = store.flush(sides(&Model::new(), main, true));
-            run(job, &mut store, &mut disk);
-        }
-    }
-    let view = Announced {
-        disk: &disk,
-        ranges: RefCell::default(),
-    };
-    let opened = open(&view, &dir()).unwrap().store.unwrap();
-    assert_eq!(opened.manifest.segments.len(), flushes);
-    let ranges = view.ranges.take().into_iter();
-    let bytes: u64 = ranges.map(|(_, range)| range.end - range.start).sum();
-    assert!(bytes < (flushes * records * 10) as u64, "{bytes}");
 }
