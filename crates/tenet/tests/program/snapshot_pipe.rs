@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileTypeExt as _, symlink};
 use std::os::unix::net::UnixStream;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 use tempfile::TempDir;
 
 /// A member whose snapshot is larger than all buffers on its way.
@@ -18,9 +19,11 @@ struct Member {
 }
 
 impl Member {
-    fn start() -> Member {
+    fn start(flags: &[&str]) -> Member {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let (process, address, _) = start_etcd(&dir, |_| {});
+        let (process, address, _) = start_etcd(&dir, |command| {
+            command.args(flags);
+        });
         let put = format!(r#"{{"key":"AAAA","value":"{}"}}"#, "A".repeat(1 << 20));
         for _ in 0..40 {
             assert!(send(&address, "POST", "/v3/kv/put", &put).contains("revision"));
@@ -66,7 +69,7 @@ fn end(mut save: Running) -> (i32, String) {
 
 #[test]
 fn standard_output_and_named_pipes_get_the_snapshot_and_nothing_else() {
-    let (member, silent) = (Member::start(), (0, String::new()));
+    let (member, silent) = (Member::start(&[]), (0, String::new()));
     let path = |name| member.dir.path().join(name);
 
     let (here, there) = UnixStream::pair().expect("sockets");
@@ -91,7 +94,7 @@ fn standard_output_and_named_pipes_get_the_snapshot_and_nothing_else() {
 
 #[test]
 fn a_terminal_a_closed_pipe_and_a_lost_member_are_errors() {
-    let mut member = Member::start();
+    let mut member = Member::start(&[]);
     let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).expect("a terminal");
     let (code, errors) = end(member.save("stdout", terminal));
     assert!(code != 0 && errors.contains("is a terminal"), "{errors}");
@@ -109,4 +112,19 @@ fn a_terminal_a_closed_pipe_and_a_lost_member_are_errors() {
     assert!(!member.restores(first.chain(rest)));
     let (code, errors) = end(save);
     assert!(code != 0 && errors.contains("could not write"), "{errors}");
+}
+
+#[test]
+fn pings_are_answered_while_the_pipe_stalls() {
+    let member = Member::start(&[
+        "--grpc-keepalive-interval=1s",
+        "--grpc-keepalive-timeout=4s",
+    ]);
+    let mut save = member.save("stdout", Stdio::piped());
+    let (mut first, mut rest) = ([0], save.0.stdout.take().expect("piped"));
+    rest.read_exact(&mut first).expect("it has begun");
+    // By then the member has closed a silent connection.
+    std::thread::sleep(Duration::from_secs(8));
+    assert!(member.restores(first.chain(rest)));
+    assert_eq!(end(save), (0, String::new()));
 }
