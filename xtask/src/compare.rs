@@ -175,6 +175,7 @@ fn measure_group(
     let kept = kept_before(repo, options, group)?;
     if let Some(kept) = &kept {
         check_same_options(kept, earlier, options.keys)?;
+        check_same_machine(&kept["machine"], &machine)?;
     }
     let mut runs = kept
         .as_ref()
@@ -238,6 +239,17 @@ fn check_same_options(
     )))
 }
 
+/// The document names one machine for all rounds of a group.
+fn check_same_machine(kept: &Value, this: &Value) -> Result<(), Failure> {
+    let (cpu, cores) = (&kept["cpu"], &kept["cores"]);
+    if (cpu, cores) == (&this["cpu"], &this["cores"]) {
+        return Ok(());
+    }
+    Err(Failure::Text(format!(
+        "the kept rounds were measured on {cores} cores of {cpu}; use such a machine, or leave out --more"
+    )))
+}
+
 /// The contenders in the order of this round, which rotates.
 fn order_of(round: u32, contenders: &[Contender]) -> Vec<&Contender> {
     let mut order: Vec<_> = contenders.iter().collect();
@@ -254,6 +266,14 @@ mod tests {
     fn parse_line(line: &str) -> Result<Options, String> {
         let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         parse(&Repo::own(), &args).map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn rounds_are_added_only_on_the_same_kind_of_machine() {
+        let machine = |cpu, cores, day| json!({ "cpu": cpu, "cores": cores, "day": day });
+        let fits = |this| check_same_machine(&machine("A", 2, 1), &this).is_ok();
+        assert!(fits(machine("A", 2, 2)));
+        assert!(!fits(machine("B", 2, 1)) && !fits(machine("A", 4, 1)));
     }
 
     #[test]
