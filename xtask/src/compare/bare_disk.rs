@@ -24,7 +24,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 The control for [stalls](#stalls): the same disk without a server. 1,000 records a second are due, and each waits for the next write and sync of one block of 4 kB.
-Beside that, a thread writes files of 8 MiB and syncs each MiB, at about the rates of a snapshot and of `defrag`. It reads nothing, and leaves nothing in the page cache. The worst window of 10 s counts.
+Beside that, a thread writes files of 8 MiB and syncs each MiB, in place of a snapshot or of `defrag`. It reads nothing, and leaves nothing in the page cache. The worst window of 10 s counts.
 The last row writes no files. A virtual machine with free page reporting hands freed memory back to its host, and its disk may wait for each of these `reports`. Evicting files from the page cache frees memory too.
 
 ";
