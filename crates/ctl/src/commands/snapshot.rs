@@ -135,8 +135,7 @@ fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, 
         .open(part);
     let mut file = PartFile {
         file: file.map_err(|error| not_opened(part, &error))?,
-        unsynced_bytes: 0,
-        fastest_sync: Duration::MAX,
+        steps: Steps::new(),
     };
     log(&Entry::new(Level::Info, "created temporary db file").with("path", part));
     let began = Instant::now();
@@ -237,8 +236,7 @@ impl Fetched {
 /// The file of a snapshot that does not have its final name yet.
 struct PartFile {
     file: File,
-    unsynced_bytes: u64,
-    fastest_sync: Duration,
+    steps: Steps,
 }
 
 impl PartFile {
@@ -246,14 +244,12 @@ impl PartFile {
     /// wait for one sync of the whole file.
     fn write(&mut self, blob: &[u8]) -> io::Result<()> {
         self.file.write_all(blob)?;
-        self.unsynced_bytes += blob.len() as u64;
-        if self.unsynced_bytes >= step_bytes(self.fastest_sync) {
+        if self.steps.ends_with(blob.len() as u64) {
             let began = Instant::now();
             self.file.sync_data()?;
-            self.fastest_sync = self.fastest_sync.min(began.elapsed());
+            self.steps.synced(began.elapsed());
             // A backup must not push the member's values out of the page cache. An error is harmless.
             let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
-            self.unsynced_bytes = 0;
         }
         Ok(())
     }
@@ -261,9 +257,38 @@ impl PartFile {
 
 /// The bytes between two syncs. The log of a member waits behind them, so they are few, unless every
 /// sync is so slow that small steps would hold up the backup.
-fn step_bytes(fastest_sync: Duration) -> u64 {
-    let most = STORE_UNSYNCED_BYTES_MAX / SNAPSHOT_SAVE_STEP_BYTES;
-    fastest_sync.as_millis().clamp(1, most.into()) as u64 * SNAPSHOT_SAVE_STEP_BYTES
+struct Steps {
+    unsynced_bytes: u64,
+    syncs: u64,
+    fastest_sync: Duration,
+}
+
+impl Steps {
+    /// The first writes, which are synced one by one to learn what a sync itself takes. That of a whole
+    /// step is slow for its bytes, so large steps would keep themselves large.
+    const PROBES: u64 = 4;
+
+    fn new() -> Steps {
+        Steps {
+            unsynced_bytes: 0,
+            syncs: 0,
+            fastest_sync: Duration::MAX,
+        }
+    }
+
+    /// Counts a write, and returns whether a sync is due.
+    fn ends_with(&mut self, bytes: u64) -> bool {
+        self.unsynced_bytes += bytes;
+        let most = STORE_UNSYNCED_BYTES_MAX / SNAPSHOT_SAVE_STEP_BYTES;
+        let sync_ms = self.fastest_sync.as_millis().clamp(1, most.into()) as u64;
+        self.syncs < Steps::PROBES || self.unsynced_bytes >= sync_ms * SNAPSHOT_SAVE_STEP_BYTES
+    }
+
+    fn synced(&mut self, took: Duration) {
+        self.unsynced_bytes = 0;
+        self.syncs += 1;
+        self.fastest_sync = self.fastest_sync.min(took);
+    }
 }
 
 /// Makes the new name durable. Errors are ignored, as some file systems cannot sync directories.
@@ -291,14 +316,24 @@ fn interrupted(text: impl Into<String>) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenet_base::limits::SNAPSHOT_BLOB_BYTES;
+
+    /// The last step on a disk whose syncs take a fixed time, and that of their bytes.
+    fn settled_kib(fixed_us: u64, mb_per_s: u64) -> u64 {
+        let (mut steps, mut bytes) = (Steps::new(), 0);
+        for _ in 0..20 {
+            while !steps.ends_with(SNAPSHOT_BLOB_BYTES as u64) {}
+            bytes = steps.unsynced_bytes;
+            steps.synced(Duration::from_micros(fixed_us + bytes / mb_per_s));
+        }
+        bytes / 1024
+    }
 
     #[test]
-    fn steps_shrink_on_a_fast_disk_and_stay_large_where_each_sync_is_slow() {
-        // A sync takes a fixed time, and 1 ms for each MB.
-        let settled_kib = |fixed_us: u64| {
-            let sync = |before, _| Duration::from_micros(fixed_us + step_bytes(before) / 1_000);
-            step_bytes((0..5).fold(Duration::MAX, sync)) / 1024
-        };
-        assert_eq!([100, 2_000, 20_000].map(settled_kib), [512, 2_048, 4_096]);
+    fn steps_are_large_only_where_each_sync_is_slow_whatever_the_bandwidth() {
+        for mb_per_s in [125, 500, 3_000] {
+            let kib = [100, 2_000, 20_000].map(|fixed_us| settled_kib(fixed_us, mb_per_s));
+            assert_eq!(kib, [512, 1_024, 4_096], "{mb_per_s} MB/s");
+        }
     }
 }
