@@ -9,25 +9,28 @@ use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{BACKGROUND_REST_MS_MAX, BACKGROUND_REST_STEPS, WAL_SYNC_SLOW_MS};
 
-/// How long a slow sync counts.
-const MEMORY: Duration = Duration::from_secs(1);
+/// A slow sync counts for this multiple of the time by which it was too slow. Among a thousand syncs a
+/// second, even a healthy disk has one that is a little slow, which must not hold up a backup for long.
+const MEMORY_FACTOR: u32 = 100;
+/// The longest that a slow sync counts.
+const MEMORY_MAX: Duration = Duration::from_secs(1);
 
-/// When a sync of the WAL was last slow.
+/// Until when the slow syncs of the WAL count.
 #[derive(Debug, Default)]
 pub(crate) struct LogPressure(Mutex<Option<Instant>>);
 
 impl LogPressure {
     /// Notes a sync of the WAL that has ended `now`.
     pub(crate) fn synced(&self, now: Instant, took: Duration) {
-        if took >= Duration::from_millis(WAL_SYNC_SLOW_MS) {
-            *self.0.lock() = Some(now);
+        if let Some(excess) = took.checked_sub(Duration::from_millis(WAL_SYNC_SLOW_MS)) {
+            let mut until = self.0.lock();
+            *until = until.max(Some(now + MEMORY_MAX.min(excess * MEMORY_FACTOR)));
         }
     }
 
     /// How long background work rests after a step from `began` to `now`.
     pub(crate) fn rest(&self, began: Instant, now: Instant) -> Duration {
-        let slow = *self.0.lock();
-        if slow.is_none_or(|slow| now > slow + MEMORY) {
+        if self.0.lock().is_none_or(|until| now > until) {
             return Duration::ZERO;
         }
         let rest = (now - began) * BACKGROUND_REST_STEPS;
@@ -61,6 +64,27 @@ mod tests {
         assert_eq!(rest(100, 120), ms(20) * BACKGROUND_REST_STEPS);
         assert_eq!(rest(0, 1_000), ms(BACKGROUND_REST_MS_MAX));
         assert_eq!(rest(1_100, 1_120), Duration::ZERO);
+    }
+
+    #[test]
+    fn the_share_of_time_with_rests_grows_with_that_of_slow_syncs() {
+        let (start, ms) = (Instant::now(), Duration::from_millis);
+        // Syncs of these durations end at these times, in milliseconds.
+        let paced_ms = |syncs: &[(u64, u64)]| {
+            let pressure = LogPressure::default();
+            let is_paced = |now: &u64| {
+                for (took, _) in syncs.iter().filter(|(_, end)| end == now) {
+                    pressure.synced(start + ms(*now), ms(*took));
+                }
+                !pressure.rest(start, start + ms(now + 1)).is_zero()
+            };
+            (0..2_000).filter(is_paced).count()
+        };
+        assert_eq!(paced_ms(&[(12, 0), (12, 1_000)]), 400);
+        assert_eq!(paced_ms(&[(5_000, 0)]), 1_000);
+        assert_eq!(paced_ms(&[(18, 0), (12, 20)]), 800);
+        let always = Vec::from_iter((0..2_000).step_by(100).map(|end| (12, end)));
+        assert_eq!(paced_ms(&always), 2_000);
     }
 
     #[test]
