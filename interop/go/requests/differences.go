@@ -71,6 +71,13 @@ var differences = []difference{
 		allows: func(reference, tested answer) bool { return reference.end == "" && isRejectedUser(tested) },
 	},
 	{
+		words: "before the size of a change of roles",
+		about: isLargeAuthRequest,
+		allows: func(reference, tested answer) bool {
+			return strings.Contains(reference.end, "request is too large") && isRejectedUser(tested)
+		},
+	},
+	{
 		words:   "A RangeStream that names a sort target but no order",
 		about:   func(s step) bool { return streamOf(s) != nil && isSortedStream(streamOf(s)) },
 		instead: asRange,
@@ -145,6 +152,11 @@ func isRejectedUser(a answer) bool {
 	return slices.ContainsFunc([]string{"user name is empty", "invalid auth token", "permission denied"}, func(why string) bool {
 		return strings.Contains(a.end, why)
 	})
+}
+
+func isLargeAuthRequest(s step) bool {
+	return s.method != nil && strings.HasPrefix(s.method.name, "etcdserverpb.Auth/") &&
+		(len(s.raw) > requestBytesMax || s.raw == nil && proto.Size(s.ask()) > requestBytesMax)
 }
 
 func alarmsWithoutAction(s step) bool {
