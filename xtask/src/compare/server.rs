@@ -158,7 +158,11 @@ impl Contender {
             .find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER="));
         place.cluster = cluster.unwrap_or_default().replace('"', "");
         // Its warnings say why it does not catch up.
-        let joining = self.with_flags("--initial-cluster-state=existing --log-level=warn");
+        let mut joining = self.with_flags("--initial-cluster-state=existing --log-level=warn");
+        // In a real cluster it takes no CPU time from the leader. Here its threads would leave the
+        // leader's worker too little while they replay the log.
+        let nice = ["nice", "-n", "10"].map(str::to_owned);
+        joining.command.splice(..0, nice);
         let mut learner = joining.launch(repo, &place, None)?;
         learner.wait_until_ready(self.kind)?;
         Ok(learner)
