@@ -23,6 +23,7 @@ pub(super) const METHOD: &str = "\
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
+The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
