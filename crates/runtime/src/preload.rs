@@ -13,26 +13,27 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::disk::DiskView;
-use tenet_base::limits::{PRELOAD_BYTES_MAX, PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
+use tenet_base::limits::{PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
 use tenet_store::{FileKind, parse_name};
 
 /// Linux shortens longer advice to the read-ahead of the disk, which is this by default.
 const ADVICE_BYTES: u64 = 128 * 1024;
 
 impl Node {
-    /// Starts to load the newest files of the store into the page cache. Needs a Tokio runtime.
-    pub fn preload(&self) {
+    /// Starts to load up to `bytes_max` of the newest files of the store into the page cache. Needs a
+    /// Tokio runtime.
+    pub fn preload(&self, bytes_max: u64) {
         let node = self.clone();
         // The failure is logged, and only makes the first reads slower.
-        let _ = background::spawn("preload", move || run(&node));
+        let _ = background::spawn("preload", move || run(&node, bytes_max));
     }
 }
 
-fn run(node: &Node) {
+fn run(node: &Node, bytes_max: u64) {
     let (begin, metrics) = (Instant::now(), &node.metrics().disk);
     let disk = RealDisk::new(node.roots().clone(), Arc::clone(metrics), false);
     let memory = available_bytes(|path| std::fs::read_to_string(path).ok());
-    let bytes_max = PRELOAD_BYTES_MAX.min(memory / PRELOAD_MEMORY_SHARE);
+    let bytes_max = bytes_max.min(memory / PRELOAD_MEMORY_SHARE);
     let mut bytes = 0;
     for loaded in metrics.pressure.paced(steps(&disk, bytes_max)) {
         if node.mailboxes().is_stopping() {

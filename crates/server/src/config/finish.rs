@@ -154,6 +154,7 @@ impl Start<'_> {
             discovery: DiscoveryService::new(settings),
             discovery_srv: SrvDomain::new(settings),
             peer_domain: None,
+            preload_bytes: settings.uint(&member::PRELOAD_BYTES),
             quota_backend_bytes: or(
                 settings.int(&member::QUOTA_BACKEND_BYTES),
                 limits::QUOTA_BYTES_DEFAULT,

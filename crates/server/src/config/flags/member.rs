@@ -141,6 +141,17 @@ pub static MEMORY_MLOCK: Flag = Flag::new(
 .in_file()
 .no_effect("there is no memory-mapped database to lock");
 
+/// How much of the store is read ahead after a start. Not a flag of etcd. The default is the largest
+/// size that etcd suggests for a database.
+pub static PRELOAD_BYTES: Flag = Flag::new(
+    "preload-bytes",
+    Kind::Uint64,
+    "8589934592",
+    "Bytes of values to load into the page cache after a start, up to half of the available memory. \
+     0 disables it.",
+)
+.in_file();
+
 /// Storage quota.
 pub static QUOTA_BACKEND_BYTES: Flag = Flag::new(
     "quota-backend-bytes",
@@ -308,6 +319,7 @@ pub static FLAGS: &[&Flag] = &[
     &MAX_SNAPSHOTS,
     &MAX_WALS,
     &MEMORY_MLOCK,
+    &PRELOAD_BYTES,
     &QUOTA_BACKEND_BYTES,
     &BACKEND_BBOLT_FREELIST_TYPE,
     &BACKEND_BATCH_INTERVAL,

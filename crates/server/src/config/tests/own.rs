@@ -65,8 +65,8 @@ fn every_flag_of_etcd_is_declared_once() {
     let names: BTreeSet<&str> = all_flags().map(|flag| flag.name).collect();
     assert_eq!(all_flags().count(), names.len());
     let past = all_flags().filter(|flag| flag.hidden).count();
-    // Three flags are Tenet's own: --console, --audit-log and --audit-log-events.
-    assert_eq!((names.len() - past, past), (113 + 3, 15));
+    // Four flags are Tenet's own: --console, --audit-log, --audit-log-events and --preload-bytes.
+    assert_eq!((names.len() - past, past), (113 + 4, 15));
 }
 
 #[test]
