@@ -267,6 +267,8 @@ impl Steps {
     /// The first writes, which are synced one by one to learn what a sync itself takes. That of a whole
     /// step is slow for its bytes, so large steps would keep themselves large.
     const PROBES: u64 = 4;
+    /// They may all have met a stall, so while steps are large, one in so many syncs is another probe.
+    const SYNCS_PER_PROBE: u64 = 16;
 
     fn new() -> Steps {
         Steps {
@@ -281,7 +283,9 @@ impl Steps {
         self.unsynced_bytes += bytes;
         let most = STORE_UNSYNCED_BYTES_MAX / SNAPSHOT_SAVE_STEP_BYTES;
         let sync_ms = self.fastest_sync.as_millis().clamp(1, most.into()) as u64;
-        self.syncs < Steps::PROBES || self.unsynced_bytes >= sync_ms * SNAPSHOT_SAVE_STEP_BYTES
+        let is_probe = self.syncs < Steps::PROBES
+            || (sync_ms > 1 && self.syncs.is_multiple_of(Steps::SYNCS_PER_PROBE));
+        is_probe || self.unsynced_bytes >= sync_ms * SNAPSHOT_SAVE_STEP_BYTES
     }
 
     fn synced(&mut self, took: Duration) {
@@ -319,8 +323,8 @@ mod tests {
     use tenet_base::limits::SNAPSHOT_BLOB_BYTES;
 
     /// The last step on a disk whose syncs take a fixed time, and that of their bytes.
-    fn settled_kib(fixed_us: u64, mb_per_s: u64) -> u64 {
-        let (mut steps, mut bytes) = (Steps::new(), 0);
+    fn settled_kib(mut steps: Steps, fixed_us: u64, mb_per_s: u64) -> u64 {
+        let mut bytes = 0;
         for _ in 0..20 {
             while !steps.ends_with(SNAPSHOT_BLOB_BYTES as u64) {}
             bytes = steps.unsynced_bytes;
@@ -332,8 +336,17 @@ mod tests {
     #[test]
     fn steps_are_large_only_where_each_sync_is_slow_whatever_the_bandwidth() {
         for mb_per_s in [125, 500, 3_000] {
-            let kib = [100, 2_000, 20_000].map(|fixed_us| settled_kib(fixed_us, mb_per_s));
+            let kib = [100, 2_000, 20_000].map(|us| settled_kib(Steps::new(), us, mb_per_s));
             assert_eq!(kib, [512, 1_024, 4_096], "{mb_per_s} MB/s");
         }
+    }
+
+    #[test]
+    fn steps_become_small_after_a_stall_of_the_first_syncs() {
+        let mut steps = Steps::new();
+        for _ in 0..Steps::PROBES {
+            steps.synced(Duration::from_millis(60));
+        }
+        assert_eq!(settled_kib(steps, 100, 125), 512);
     }
 }
