@@ -206,7 +206,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `cluster`, `overload`, `lists`, `store`, `short`, `threads` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `lease`, `cluster`, `overload`, `lists`, `store`, `short`, `threads` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
