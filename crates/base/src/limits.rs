@@ -167,8 +167,16 @@ pub const WATCH_RESPONSES_WAITING_MAX: usize = 64;
 pub const WATCH_RESPONSE_REVISIONS_MAX: usize = 1_000;
 /// Size of the events at which a response to a watch that is catching up ends.
 pub const WATCH_RESPONSE_BYTES: usize = 512 * 1024;
-/// Bytes of successive changes that a watch gets in one response while it is up to date.
+/// Bytes of several revisions that a watch gets in one response while changes are routed to it.
 pub const WATCH_RUN_BYTES_MAX: usize = 64 * 1024;
+/// Responses with events that wait on a watch stream, from which on the next changes of a watch are
+/// added to its last one. Up to here etcd, too, keeps the order among the watches of a stream.
+pub const WATCH_BACKLOG_CHANGES_MIN: usize = 128;
+/// Revisions by which a stream may be behind for that. Each waiting response keeps a version of the
+/// index in memory.
+pub const WATCH_BACKLOG_REVISIONS_MAX: i64 = 16_384;
+/// Places in the history that are added to one waiting response.
+pub const WATCH_BACKLOG_PLACES_MAX: usize = 32;
 /// Changes that a watch examines in one step while it catches up.
 pub const WATCH_STEP_CHANGES: usize = 10_000;
 /// Steps of watches that catch up which are kept for other watches of the same keys.

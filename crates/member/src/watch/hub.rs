@@ -1,6 +1,7 @@
 //! The registry of watchers, which routes each published change to the matching ones.
 
-use super::inbox::{Changes, Inbox, Item, WatchRef};
+use super::inbox::{Inbox, Item, Routed, Tail, WatchRef};
+use super::places::Changes;
 use super::session::WatchSession;
 use super::slab::Slab;
 use super::steps::Steps;
@@ -184,6 +185,9 @@ pub(super) struct Watcher {
     pub(super) quiet: bool,
     /// What it wants of the revision or run that is being routed.
     part: Option<Changes>,
+    /// The size of those records.
+    part_bytes: usize,
+    tail: Option<Tail>,
 }
 
 impl Watcher {
@@ -200,6 +204,8 @@ impl Watcher {
             lagging: false,
             quiet: true,
             part: None,
+            part_bytes: 0,
+            tail: None,
         }
     }
 
@@ -444,7 +450,7 @@ impl Hub {
     }
 
     fn route_run(&mut self, run: Option<Run>, view: &Arc<View>, wakes: &mut Vec<Waker>) {
-        let Some(Run { event, last, .. }) = run else {
+        let Some(Run { event, last, bytes }) = run else {
             return;
         };
         self.index.each(&event.key, |slot| {
@@ -452,6 +458,7 @@ impl Hub {
             if watcher.wants(&event, last) {
                 let first = event.revision.0.max(watcher.min_revision);
                 watcher.part = Some(Changes::Run { first, last });
+                watcher.part_bytes = bytes;
                 self.touched.push(slot);
             }
         });
@@ -488,14 +495,18 @@ impl Hub {
             let watcher = self.watchers.get_mut(slot);
             let changes = watcher.part.take().expect("touched");
             watcher.quiet = false;
-            let item = Item::Changes {
+            let routed = Routed {
                 watch: watcher.watch,
                 changes,
-                view: Arc::clone(view),
+                view,
+                bytes: std::mem::take(&mut watcher.part_bytes),
+                tail: &mut watcher.tail,
             };
             let watches = self.sessions.get(watcher.session).watches;
-            let max = limits::WATCH_CHANGES_WAITING_MAX + 2 * watches;
-            if !watcher.inbox.push_changes(item, max, self.now_ms, wakes) {
+            if !watcher
+                .inbox
+                .push_changes(routed, watches, self.now_ms, wakes)
+            {
                 watcher.lagging = true;
                 self.lagging += 1;
                 let (watch, (revision, _)) = (watcher.watch, changes.revisions());
@@ -527,7 +538,7 @@ impl Hub {
         let mut behind: BTreeMap<u64, (WatchRef, i64)> = BTreeMap::new();
         for item in items {
             let (watch, revision) = match item {
-                Item::Changes { watch, changes, .. } => (watch, changes.revisions().0),
+                Item::Changes { watch, places, .. } => (watch, places.revisions().0),
                 Item::Behind { watch, revision } => (watch, revision),
                 // Progress items are dropped: the events before them are not sent yet.
                 _ => continue,
@@ -621,6 +632,7 @@ fn touch(watchers: &mut Slab<Watcher>, touched: &mut Vec<u32>, slot: u32, event:
     if !watcher.wants(event, revision) {
         return;
     }
+    watcher.part_bytes += event.record.len();
     if let Some(Changes::Part { last, .. }) = &mut watcher.part {
         *last = event.sub;
     } else {

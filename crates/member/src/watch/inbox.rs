@@ -1,9 +1,15 @@
 //! The queue of a watch session, filled under the hub's lock and emptied by the session.
+//!
+//! In a backlog, the changes of a watch are added to its last item. So a slow client gets fewer
+//! responses, and its watches fall behind together. In a full inbox, those that are routed to first
+//! would keep their places while the others wait for seconds.
 
+use super::places::{Changes, Places};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
+use tenet_base::limits;
 use tenet_mvcc::View;
 
 /// Identifies a watch of a session by the client's id and a unique number, so that items of a
@@ -14,44 +20,13 @@ pub(super) struct WatchRef {
     pub(super) epoch: u64,
 }
 
-/// Places in the history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Changes {
-    /// The changes `first` and `last` of a revision, and some of those between.
-    Part {
-        revision: i64,
-        first: u32,
-        last: u32,
-    },
-    /// The revisions `first` to `last`, which have one change each.
-    Run { first: i64, last: i64 },
-}
-
-impl Changes {
-    /// The first and the last revision.
-    pub(super) fn revisions(self) -> (i64, i64) {
-        match self {
-            Changes::Part { revision, .. } => (revision, revision),
-            Changes::Run { first, last } => (first, last),
-        }
-    }
-
-    /// Whether the watch wants every one of them.
-    pub(super) fn are_all_wanted(self) -> bool {
-        match self {
-            Changes::Part { first, last, .. } => first == last,
-            Changes::Run { .. } => true,
-        }
-    }
-}
-
 /// An item that a session turns into responses. The order of items is the order of responses.
 #[derive(Debug)]
 pub(super) enum Item {
     /// The watch wants changes.
     Changes {
         watch: WatchRef,
-        changes: Changes,
+        places: Places,
         /// Keeps the changes readable after a compaction.
         view: Arc<View>,
     },
@@ -73,17 +48,41 @@ pub(super) enum Item {
 impl Item {
     /// The number of revisions whose changes it stands for.
     fn revisions(&self) -> u64 {
-        let Item::Changes { changes, .. } = self else {
+        let Item::Changes { places, .. } = self else {
             return 0;
         };
-        let (first, last) = changes.revisions();
-        last.abs_diff(first) + 1
+        places.iter().map(Changes::revision_count).sum()
     }
+}
+
+/// The last changes that were queued for a watch.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tail {
+    /// The position of their item.
+    position: u64,
+    /// The size of their records.
+    bytes: usize,
+}
+
+/// Changes that a watch wants, on their way into its inbox.
+#[derive(Debug)]
+pub(super) struct Routed<'a> {
+    pub(super) watch: WatchRef,
+    pub(super) changes: Changes,
+    pub(super) view: &'a Arc<View>,
+    /// The size of their records.
+    pub(super) bytes: usize,
+    pub(super) tail: &'a mut Option<Tail>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Contents {
     pub(super) items: VecDeque<Item>,
+    /// The position of the first item, among all that were ever queued.
+    start: u64,
+    /// The position after the last item that has no changes. Nothing before it may grow: later
+    /// events must not overtake a progress response or a change of rights.
+    sealed: u64,
     /// Number of `items` that are changes.
     pub(super) changes: usize,
     /// Their revisions. Kept, since the metrics read it under a lock that the applier needs.
@@ -100,6 +99,54 @@ impl Contents {
         self.changes += usize::from(matches!(item, Item::Changes { .. }));
         self.revisions += item.revisions();
     }
+
+    /// The position of the next item.
+    fn end(&self) -> u64 {
+        self.start + self.items.len() as u64
+    }
+
+    fn push(&mut self, item: Item, now_ms: u64, wakes: &mut Vec<Waker>) {
+        if self.items.is_empty() {
+            self.moved_ms = now_ms;
+        }
+        self.count(&item);
+        self.items.push_back(item);
+        wakes.extend(self.waker.take());
+    }
+
+    /// Adds changes to the last item of their watch. `None` if they need one of their own.
+    fn grow(&mut self, next: &mut Routed<'_>) -> Option<()> {
+        let tail = next.tail.as_mut()?;
+        let Item::Changes { places: oldest, .. } = self.items.front()? else {
+            return None;
+        };
+        let behind = next.changes.revisions().1 - oldest.revisions().0;
+        if tail.position < self.start.max(self.sealed)
+            || tail.bytes + next.bytes > limits::WATCH_RUN_BYTES_MAX
+            || behind > limits::WATCH_BACKLOG_REVISIONS_MAX
+        {
+            return None;
+        }
+        let at = usize::try_from(tail.position - self.start).ok()?;
+        let Item::Changes {
+            watch,
+            places,
+            view,
+        } = self.items.get_mut(at)?
+        else {
+            return None;
+        };
+        // All will be read from the newer view, with the values before them.
+        let (first, _) = places.revisions();
+        let is_readable = next.view.compact_revision().is_none_or(|at| at.0 < first);
+        if *watch != next.watch || !is_readable || !places.push(next.changes) {
+            return None;
+        }
+        *view = Arc::clone(next.view);
+        tail.bytes += next.bytes;
+        self.revisions += next.changes.revision_count();
+        Some(())
+    }
 }
 
 /// The queue of a session.
@@ -107,36 +154,41 @@ impl Contents {
 pub(super) struct Inbox(Mutex<Contents>);
 
 impl Inbox {
-    /// Adds an item. The waker for it is added to `wakes`, to be called once no lock is held.
+    /// Adds an item without changes. The waker for it is added to `wakes`, to be called once no lock
+    /// is held.
     pub(super) fn push(&self, item: Item, now_ms: u64, wakes: &mut Vec<Waker>) {
         let mut contents = self.0.lock();
-        if contents.items.is_empty() {
-            contents.moved_ms = now_ms;
-        }
-        contents.count(&item);
-        contents.items.push_back(item);
-        wakes.extend(contents.waker.take());
+        contents.push(item, now_ms, wakes);
+        contents.sealed = contents.end();
     }
 
-    /// Like [`Inbox::push`] for changes, but returns false if `changes_max` of them are queued
-    /// already.
+    /// Like [`Inbox::push`] for changes. Returns false if too many are queued for a session with so
+    /// many `watches`.
     pub(super) fn push_changes(
         &self,
-        item: Item,
-        changes_max: usize,
+        mut routed: Routed<'_>,
+        watches: usize,
         now_ms: u64,
         wakes: &mut Vec<Waker>,
     ) -> bool {
         let mut contents = self.0.lock();
-        if contents.changes >= changes_max {
+        let is_backlog = contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
+        if is_backlog && contents.grow(&mut routed).is_some() {
+            return true;
+        }
+        if contents.changes >= limits::WATCH_CHANGES_WAITING_MAX + 2 * watches {
             return false;
         }
-        if contents.items.is_empty() {
-            contents.moved_ms = now_ms;
-        }
-        contents.count(&item);
-        contents.items.push_back(item);
-        wakes.extend(contents.waker.take());
+        *routed.tail = Some(Tail {
+            position: contents.end(),
+            bytes: routed.bytes,
+        });
+        let item = Item::Changes {
+            watch: routed.watch,
+            places: Places::new(routed.changes),
+            view: Arc::clone(routed.view),
+        };
+        contents.push(item, now_ms, wakes);
         true
     }
 
@@ -144,6 +196,7 @@ impl Inbox {
     pub(super) fn pop(&self, now_ms: u64) -> Option<Item> {
         let mut contents = self.0.lock();
         let item = contents.items.pop_front()?;
+        contents.start += 1;
         contents.changes -= usize::from(matches!(item, Item::Changes { .. }));
         contents.revisions -= item.revisions();
         contents.moved_ms = now_ms;
@@ -155,6 +208,7 @@ impl Inbox {
         let mut contents = self.0.lock();
         contents.count(&rest);
         contents.items.push_front(rest);
+        contents.start -= 1;
     }
 
     /// Whether the queue is empty. Then `waker` is registered for the next item.
@@ -181,6 +235,7 @@ impl Inbox {
             return None;
         }
         (contents.changes, contents.revisions) = (0, 0);
+        contents.start = contents.end();
         let items = std::mem::take(&mut contents.items);
         if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
             contents.items.push_back(Item::RightsChanged);

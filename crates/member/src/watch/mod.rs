@@ -23,6 +23,7 @@ mod encode;
 mod hub;
 mod inbox;
 mod lag;
+mod places;
 mod session;
 mod slab;
 mod steps;

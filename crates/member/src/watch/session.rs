@@ -2,8 +2,9 @@
 
 use super::encode::{self, Events, Suffix};
 use super::hub::{Filter, Shared, WatchSpec, Watcher};
-use super::inbox::{Changes, Inbox, Item, WatchRef};
+use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
+use super::places::{Changes, Places};
 use crate::auth_info::AuthInfo;
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -82,21 +83,21 @@ struct Lag {
 #[derive(Debug, Default)]
 struct Memo {
     /// Their places, and whether they have previous values. `None` if they suit no other watch.
-    of: Option<(Changes, bool)>,
+    of: Option<(Places, bool)>,
     events: Option<Arc<Events>>,
 }
 
 impl Memo {
-    /// The events of `changes`, and the last revision that they cover.
+    /// The events at `places`, and the last revision that they cover.
     fn read(
         &mut self,
-        changes: Changes,
+        places: &Places,
         spec: &WatchSpec,
         from: (&View, ReadMode),
     ) -> Result<(&Arc<Events>, i64), ReadError> {
-        let (wanted, (_, last)) = (Some((changes, spec.prev_kv)), changes.revisions());
+        let (_, last) = places.revisions();
         let events = self.events.get_or_insert_default();
-        if self.of == wanted {
+        if matches!(&self.of, Some((of, prev_kv)) if of == places && *prev_kv == spec.prev_kv) {
             return Ok((events, last));
         }
         self.of = None;
@@ -104,13 +105,17 @@ impl Memo {
         if Arc::get_mut(events).map(Events::clear).is_none() {
             *events = Arc::default();
         }
-        let sent = read(
-            changes,
-            spec,
-            from,
-            Arc::get_mut(events).expect("not shared"),
-        )?;
-        self.of = wanted.filter(|_| sent == last && changes.are_all_wanted());
+        let own = Arc::get_mut(events).expect("not shared");
+        let mut sent = last;
+        for changes in places.iter() {
+            sent = read(changes, spec, from, own)?;
+            if own.bytes() >= limits::WATCH_RESPONSE_BYTES {
+                break;
+            }
+        }
+        if sent == last && places.iter().all(Changes::are_all_wanted) {
+            self.of = Some((places.clone(), spec.prev_kv));
+        }
         Ok((events, sent))
     }
 }
@@ -121,7 +126,8 @@ pub struct WatchSession {
     shared: Arc<Shared>,
     inbox: Arc<Inbox>,
     number: u32,
-    watches: BTreeMap<i64, Watch>,
+    /// Boxed, since most streams have one watch, and the smallest map has room for eleven.
+    watches: BTreeMap<i64, Box<Watch>>,
     next_id: i64,
     answers: VecDeque<Bytes>,
     lags: VecDeque<Lag>,
@@ -291,7 +297,7 @@ impl WatchSession {
             spec,
             who: who.lasting(),
         };
-        self.watches.insert(id, watch);
+        self.watches.insert(id, Box::new(watch));
         let created = WatchResponse {
             created: true,
             ..self.head(revision, id)
@@ -386,7 +392,7 @@ impl WatchSession {
 
     /// The watch that an item refers to, unless it was cancelled.
     fn watch(&self, watch: WatchRef) -> Option<&Watch> {
-        let found = self.watches.get(&watch.id);
+        let found = self.watches.get(&watch.id).map(Box::as_ref);
         found.filter(|found| found.epoch == watch.epoch)
     }
 
@@ -399,9 +405,9 @@ impl WatchSession {
         match *item {
             Item::Changes {
                 watch,
-                changes,
+                ref places,
                 ref view,
-            } => return self.send_changes(watch, changes, (view, mode), out),
+            } => return self.send_changes(watch, places, (view, mode), out),
             Item::Behind { watch, revision } => {
                 if self.watch(watch).is_some() {
                     self.lags.push_back(Lag {
@@ -435,23 +441,21 @@ impl WatchSession {
     fn send_changes(
         &mut self,
         watch: WatchRef,
-        changes: Changes,
+        places: &Places,
         (view, mode): (&Arc<View>, ReadMode),
         out: &mut Vec<Parted>,
     ) -> Result<(), ReadError> {
-        let found = self.watches.get(&watch.id);
+        let found = self.watches.get(&watch.id).map(Box::as_ref);
         let Some(Watch { spec, .. }) = found.filter(|found| found.epoch == watch.epoch) else {
             return Ok(());
         };
-        let (_, last) = changes.revisions();
-        let (events, sent) = self.memo.read(changes, spec, (view, mode))?;
+        let (events, sent) = self.memo.read(places, spec, (view, mode))?;
         let events = Arc::clone(events);
-        if sent < last {
-            let (first, view) = (sent + 1, Arc::clone(view));
-            let changes = Changes::Run { first, last };
+        if let Some(places) = places.after(sent) {
+            let view = Arc::clone(view);
             self.inbox.put_back(Item::Changes {
                 watch,
-                changes,
+                places,
                 view,
             });
         }

@@ -1,5 +1,8 @@
 //! Random histories, watches and readers, checked against a list of all events.
 
+#[path = "backlog_tests.rs"]
+mod backlog;
+
 use super::{Pulled, WatchHub, WatchOptions, WatchSession};
 use crate::auth_info::AuthInfo;
 use crate::identity::Identity;
@@ -481,6 +484,8 @@ fn run(seed: u64) -> [u64; 4] {
                 write_some(&mut world, &mut rng, count);
             }
             4 if rng.below(20) == 0 => write_some(&mut world, &mut rng, 1_500),
+            // A backlog of many publications.
+            4 if rng.below(10) == 0 => (0..100).for_each(|_| write_some(&mut world, &mut rng, 3)),
             4..6 => ask(&mut readers[at], &world, &mut rng),
             6..10 => {
                 let budget = [1, 300, 100_000][rng.below(3) as usize];
