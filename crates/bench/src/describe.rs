@@ -213,6 +213,7 @@ impl Describe for Watching {
             "target": self.target.name(),
             "stream_each": self.stream_each,
             "deaf": self.deaf,
+            "await_events": self.await_events,
             "history": self.history,
             "clients": self.clients,
             "rate": self.rate,

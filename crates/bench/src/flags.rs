@@ -144,6 +144,13 @@ pub(crate) static DEAF: Flag = Flag::new(
     "0",
     "Number of further watches of all keys that never read their events, on a connection each.",
 );
+pub(crate) static AWAIT_EVENTS: Flag = Flag::new(
+    "await-events",
+    Kind::Bool,
+    "false",
+    "Hold puts back while the events of as many puts as there are clients are under way. Without it, \
+     puts can outrun the watches, and latencies grow with the length of the run.",
+);
 pub(crate) static HISTORY: Flag = Flag::new(
     "history",
     Kind::Bool,
@@ -238,7 +245,14 @@ pub(crate) const PAGES: Group = Group {
 };
 pub(crate) const WATCH: Group = Group {
     title: "Watch",
-    flags: &[&WATCHERS, &TARGET, &STREAM_EACH, &DEAF, &HISTORY],
+    flags: &[
+        &WATCHERS,
+        &TARGET,
+        &STREAM_EACH,
+        &DEAF,
+        &AWAIT_EVENTS,
+        &HISTORY,
+    ],
 };
 pub(crate) const LEASE: Group = Group {
     title: "Leases",

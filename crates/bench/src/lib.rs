@@ -27,6 +27,7 @@ mod process;
 mod progress;
 mod report;
 mod run;
+mod skim;
 mod watch;
 mod wire;
 mod workload;

@@ -10,11 +10,11 @@ use tenet_cli::settings::Settings;
 use tenet_cli::{help, posix_flags};
 
 use crate::flags::{
-    CLIENTS, CONNS, CONSISTENCY, DEAF, DURATION, ENDPOINTS, FLOOR, FLOOR_THREADS, FLOOR_VALUE_SIZE,
-    GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN,
-    LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT, PUT_RATE, QUIET, RANGE,
-    RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
-    TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DURATION, ENDPOINTS, FLOOR, FLOOR_THREADS,
+    FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE, LEASE_CONNS,
+    LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT, PUT_RATE,
+    QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE,
+    TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, Order, Values};
 use crate::login::User;
@@ -195,6 +195,7 @@ pub(crate) struct Watching {
     pub(crate) target: Target,
     pub(crate) stream_each: bool,
     pub(crate) deaf: usize,
+    pub(crate) await_events: bool,
     pub(crate) history: bool,
     /// The number of events that each watch receives from the history.
     pub(crate) operations: u64,
@@ -479,6 +480,7 @@ fn watching(settings: &Settings) -> Result<Watching, String> {
         },
         stream_each: settings.bool(&STREAM_EACH),
         deaf: size(settings, &DEAF),
+        await_events: settings.bool(&AWAIT_EVENTS),
         history: settings.bool(&HISTORY),
         operations: settings.uint(&TOTAL),
         clients: load.clients,

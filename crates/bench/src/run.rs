@@ -60,7 +60,11 @@ impl Tally {
 
     /// Records a response to an operation that was due at `due`, in a phase that began at `start`.
     pub(crate) fn answered(&mut self, start: Instant, due: Instant) {
-        let now = Instant::now();
+        self.answered_at(start, due, Instant::now());
+    }
+
+    /// Like [`Tally::answered`], for a caller that has read the clock.
+    pub(crate) fn answered_at(&mut self, start: Instant, due: Instant, now: Instant) {
         let latency = now.saturating_duration_since(due).as_nanos();
         self.latency_ns
             .saturating_record(u64::try_from(latency).unwrap_or(u64::MAX));

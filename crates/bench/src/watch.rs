@@ -4,6 +4,7 @@
 //! Every event must arrive: one that is missing a while after the last put is an error.
 
 use std::cell::RefCell;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,9 +12,10 @@ use std::time::{Duration, Instant};
 use bytes::{BufMut, Bytes, BytesMut};
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, WatchResponse};
-use tokio::sync::Semaphore;
+use tenet_proto::prost::Message as _;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::LocalSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::BenchError;
 use crate::key::{Keys, Values};
@@ -22,6 +24,7 @@ use crate::options::{Target, Watching};
 use crate::pace::Pace;
 use crate::progress::Progress;
 use crate::run::{Meter, Outcome, Tally};
+use crate::skim;
 use crate::wire::{self, CallError, Connection, Duplex};
 
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
@@ -47,6 +50,8 @@ struct Run {
     /// The origin of the times in values.
     start: Instant,
     seen: RefCell<Seen>,
+    /// A permit for each event that has arrived, and that no client has waited for yet.
+    arrived: Semaphore,
 }
 
 /// Runs the watches and puts of the options.
@@ -69,6 +74,7 @@ async fn measure(options: &Watching) -> Result<Outcome, BenchError> {
             events: 0,
             last: start,
         }),
+        arrived: Semaphore::new(0),
     });
     let connections = connect(&run, options.connections, WATCH).await?;
     let meter = options
@@ -143,9 +149,8 @@ async fn open(run: &Rc<Run>, connections: &[Connection]) -> Result<(), BenchErro
                 let _turn = opening.acquire().await;
                 let mut stream = run.create(connection, &watchers).await?;
                 tokio::task::spawn_local(async move {
-                    if let Err(error) = run.follow(&mut stream).await {
-                        run.seen.borrow_mut().tally.failed(&error);
-                    }
+                    let error = run.follow(&mut stream).await;
+                    run.seen.borrow_mut().tally.failed(&error);
                 });
                 Ok::<(), CallError>(())
             }));
@@ -232,46 +237,67 @@ impl Run {
             stream.send(requests.freeze())?;
             let mut created = 0;
             while created < some.len() {
-                match stream.next::<WatchResponse>().await? {
-                    Some(response) if response.canceled => {
-                        return Err(CallError::Protocol(response.cancel_reason));
-                    }
-                    Some(response) if response.created => created += 1,
-                    Some(response) => self.count(&response),
-                    None => return Err(CallError::Protocol("the stream has ended".into())),
-                }
+                created += usize::from(self.receive(&mut stream).await?);
             }
         }
         Ok(stream)
     }
 
-    async fn follow(&self, stream: &mut Duplex) -> Result<(), CallError> {
-        while let Some(response) = stream.next::<WatchResponse>().await? {
-            if response.canceled {
-                return Err(CallError::Protocol(format!(
-                    "a watch was canceled: {}",
-                    response.cancel_reason
-                )));
+    async fn follow(&self, stream: &mut Duplex) -> CallError {
+        loop {
+            if let Err(error) = self.receive(stream).await {
+                return error;
             }
-            self.count(&response);
         }
-        Err(CallError::Protocol("a stream has ended".into()))
     }
 
-    fn count(&self, response: &WatchResponse) {
+    /// Counts the events of the next response. Returns whether it confirms a new watch.
+    async fn receive(&self, stream: &mut Duplex) -> Result<bool, CallError> {
+        let Some(encoded) = stream.next_encoded().await? else {
+            return Err(CallError::Protocol("a stream has ended".into()));
+        };
+        if self.count(&encoded)? > 0 {
+            return Ok(false);
+        }
+        let response = WatchResponse::decode(encoded)?;
+        if response.canceled {
+            let text = format!("a watch was canceled: {}", response.cancel_reason);
+            return Err(CallError::Protocol(text));
+        }
+        Ok(response.created)
+    }
+
+    fn count(&self, response: &[u8]) -> Result<u64, CallError> {
         let mut seen = self.seen.borrow_mut();
-        for event in &response.events {
-            let value = event.kv.as_ref().map_or(&[][..], |kv| &kv.value);
+        let now = Instant::now();
+        let events = skim::values(response, |value| {
             let due = match value.first_chunk() {
                 Some(time) if !self.options.history => {
                     self.start + Duration::from_nanos(u64::from_le_bytes(*time))
                 }
                 _ => self.start,
             };
-            seen.tally.answered(self.start, due);
+            seen.tally.answered_at(self.start, due, now);
+        })?;
+        seen.events += events;
+        seen.last = now;
+        if self.options.await_events {
+            self.arrived.add_permits(events as usize);
         }
-        seen.events += response.events.len() as u64;
-        seen.last = Instant::now();
+        Ok(events)
+    }
+
+    /// Waits for so many more events, of any put. Returns false if they have ceased to come.
+    async fn await_events(&self, events: u64) -> bool {
+        let events = u32::try_from(events).unwrap_or(u32::MAX);
+        let mut arrived = pin!(self.arrived.acquire_many(events));
+        loop {
+            match timeout(PATIENCE, &mut arrived).await {
+                Ok(permits) => return permits.map(SemaphorePermit::forget).is_ok(),
+                Err(_) if self.seen.borrow().last.elapsed() >= PATIENCE => return false,
+                Err(_) => {}
+            }
+        }
     }
 }
 
@@ -319,9 +345,11 @@ async fn put_some(run: &Run, mut connection: Connection, pace: &Pace, due: &RefC
         };
         match connection.call(wire::frame(&request)).await {
             Ok(_) => {
-                let (events, puts) = &mut *due.borrow_mut();
-                *events += run.reached(key);
-                *puts += 1;
+                let reached = run.reached(key);
+                due.replace_with(|(events, puts)| (*events + reached, *puts + 1));
+                if run.options.await_events && !run.await_events(reached).await {
+                    return;
+                }
             }
             Err(error) => {
                 run.seen.borrow_mut().tally.failed(&error);

@@ -14,7 +14,7 @@ use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version, header};
-use tenet_proto::prost::Message;
+use tenet_proto::prost::{DecodeError, Message};
 use tenet_tls::{ClientStream, ClientTls, TlsFiles};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -58,6 +58,12 @@ impl CallError {
             CallError::Http2(error) => error.is_reset(),
             CallError::Io(_) | CallError::Protocol(_) => false,
         }
+    }
+}
+
+impl From<DecodeError> for CallError {
+    fn from(error: DecodeError) -> Self {
+        CallError::Protocol(error.to_string())
     }
 }
 
@@ -254,12 +260,14 @@ impl Duplex {
 
     /// The next message; `None` when the server has ended the call without an error.
     pub(crate) async fn next<M: Message + Default>(&mut self) -> Result<Option<M>, CallError> {
+        Ok(self.next_encoded().await?.map(M::decode).transpose()?)
+    }
+
+    /// Like [`Duplex::next`], without decoding.
+    pub(crate) async fn next_encoded(&mut self) -> Result<Option<Bytes>, CallError> {
         loop {
             if let Some(message) = self.buffered() {
-                let message = M::decode(message);
-                return message
-                    .map(Some)
-                    .map_err(|error| CallError::Protocol(error.to_string()));
+                return Ok(Some(message));
             }
             let body = match &mut self.answer {
                 Answer::Begun(body) => body,

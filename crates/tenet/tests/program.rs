@@ -2,6 +2,8 @@
 
 #[path = "program/audit.rs"]
 mod audit;
+#[path = "program/bench.rs"]
+mod bench;
 #[path = "program/descriptors.rs"]
 mod descriptors;
 #[path = "program/lab.rs"]
