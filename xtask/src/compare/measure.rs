@@ -79,6 +79,13 @@ impl Bench {
         Running::new(command)
     }
 
+    /// Runs another load generator on the core of this one, and returns its report.
+    pub(super) fn run_other(&self, program: &str, words: &str) -> Result<Value, Failure> {
+        let mut command = self.on_core(&[program.to_owned()]);
+        command.args(words.split_whitespace());
+        Running::new(command)?.report()
+    }
+
     /// Runs the command line client of the same program, and returns its output.
     pub(super) fn client(&self, server: &Server, words: &str) -> Result<String, Failure> {
         let mut command = self.on_core(&self.command[..1]);

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{bare_disk, costs, lists, others, overload, stalls, store, threads, users};
+use super::{bare_disk, costs, fan_out, lists, others, overload, stalls, store, threads, users};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -48,6 +48,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "watches",
         kinds: BOTH,
         run: watches,
+    },
+    Group {
+        name: "fan-out",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: fan_out::fan_out,
     },
     Group {
         name: "lease",
@@ -295,17 +300,9 @@ const WATCHES: &[(&str, &str)] = &[
         "watch --watchers 10000 --target each --conns 10 --clients 100 --key-space-size 1000000 \
          --val-size 256",
     ),
-    (
-        "watches of one key, 1,000 on 10 connections, 100 puts/s",
-        "watch --watchers 1000 --conns 10 --clients 10 --key-space-size 1 --rate 100",
-    ),
-    (
-        "watches of one key, 1,000 on 10 connections, as many puts as can be",
-        "watch --watchers 1000 --conns 10 --clients 100 --key-space-size 1",
-    ),
 ];
 
-/// Measures watches that receive few or all events, that are never read, and of the history.
+/// Measures watches that receive few events, that are never read, and of the history.
 fn watches(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measured>, Failure> {
     let (time, events) = if bench.quick {
         ("1s", 20_000)
@@ -323,18 +320,6 @@ fn watches(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Meas
         bench.settle();
     }
     drop(server);
-    for (scenario, streams) in [
-        ("watches kept, 10,000 on 10 streams", ""),
-        ("watches kept, 10,000 on 10,000 streams", "--stream-each"),
-    ] {
-        let server = contender.start(repo)?;
-        let words = format!(
-            "watch --watchers 10000 --target each --conns 10 --key-space-size 100000 --total 10 \
-             {streams}"
-        );
-        let report = bench.run(&server, words.trim())?;
-        measured.push(Measured { scenario, report });
-    }
     // Each on a new server, because the peak of the memory is measured.
     let space = format!("--key-space-size 100000 --val-size 1000 --total {events}");
     let server = contender.start(repo)?;
