@@ -62,6 +62,15 @@ fn watches_of_a_slow_stream_fall_behind_together() {
 }
 
 #[test]
+fn only_watch_of_a_stream_keeps_a_cursor_instead_of_longer_responses() {
+    let mut world = World::new(1);
+    let mut session = world.hub.open();
+    watch_key(&mut session, "a", &AuthInfo::Member);
+    world.publish_each(&vec!["a"; 2 * limits::WATCH_CHANGES_WAITING_MAX], 1);
+    assert_eq!(world.hub.counts().lagging, 1);
+}
+
+#[test]
 fn last_response_takes_later_changes_of_any_kind() {
     let mut world = World::new(1);
     let mut session = world.backlog(&AuthInfo::Member);

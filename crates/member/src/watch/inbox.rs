@@ -172,7 +172,8 @@ impl Inbox {
         wakes: &mut Vec<Waker>,
     ) -> bool {
         let mut contents = self.0.lock();
-        let is_backlog = contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
+        // A single watch has none to wait for, and its cursor keeps no old views in memory.
+        let is_backlog = watches > 1 && contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
         if is_backlog && contents.grow(&mut routed).is_some() {
             return true;
         }
