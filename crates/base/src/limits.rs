@@ -172,8 +172,8 @@ pub const WATCH_RUN_BYTES_MAX: usize = 64 * 1024;
 /// Responses with events that wait on a watch stream, from which on the next changes of a watch are
 /// added to its last one. Up to here etcd, too, keeps the order among the watches of a stream.
 pub const WATCH_BACKLOG_CHANGES_MIN: usize = 128;
-/// Revisions by which a stream may be behind for that. Each waiting response keeps a version of the
-/// index in memory.
+/// Revisions by which a stream may be behind for that. Further back, watches read the history in steps,
+/// which streams share.
 pub const WATCH_BACKLOG_REVISIONS_MAX: i64 = 16_384;
 /// Places in the history that are added to one waiting response.
 pub const WATCH_BACKLOG_PLACES_MAX: usize = 32;

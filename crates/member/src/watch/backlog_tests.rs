@@ -2,6 +2,7 @@
 
 use super::*;
 use tenet_base::limits;
+use tenet_state::Authorized;
 
 const WAITING: usize = limits::WATCH_BACKLOG_CHANGES_MIN;
 
@@ -62,12 +63,35 @@ fn watches_of_a_slow_stream_fall_behind_together() {
 }
 
 #[test]
-fn only_watch_of_a_stream_keeps_a_cursor_instead_of_longer_responses() {
+fn waiting_changes_keep_only_the_view_before_a_compaction() {
     let mut world = World::new(1);
     let mut session = world.hub.open();
     watch_key(&mut session, "a", &AuthInfo::Member);
-    world.publish_each(&vec!["a"; 2 * limits::WATCH_CHANGES_WAITING_MAX], 1);
-    assert_eq!(world.hub.counts().lagging, 1);
+    let mut views = Vec::new();
+    for number in 0..20 {
+        if number == 10 {
+            world.compact(world.revision());
+        }
+        world.publish_each(&["a"], 1);
+        let view = world.state.views().load();
+        views.push(Arc::downgrade(view.keys(Authorized::internal())));
+    }
+    let kept = || Vec::from_iter((0..20).filter(|at| views[*at].strong_count() > 0));
+    assert_eq!(kept(), [9, 19]);
+    assert_eq!(responses(&mut session).len(), 20);
+    assert_eq!(kept(), [19]);
+}
+
+#[test]
+fn compaction_at_the_first_waiting_change_leaves_its_previous_value() {
+    let mut world = World::new(1);
+    world.publish_each(&["a"], 1);
+    let mut session = world.hub.open();
+    watch_key(&mut session, "a", &AuthInfo::Member);
+    world.publish_each(&["a"], 1);
+    world.compact(world.revision());
+    world.publish();
+    assert_eq!(responses(&mut session)[0].events, world.events[1..]);
 }
 
 #[test]

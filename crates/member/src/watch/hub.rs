@@ -4,6 +4,7 @@ use super::inbox::{Inbox, Item, Routed, Tail, WatchRef};
 use super::places::Changes;
 use super::session::WatchSession;
 use super::slab::Slab;
+use super::source::{LastSource, Source};
 use super::steps::Steps;
 use crate::identity::Identity;
 use crate::progress::Progress;
@@ -271,6 +272,7 @@ pub(super) struct Session {
 pub(super) struct Hub {
     /// All changes up to this revision have been routed.
     pub(super) routed: i64,
+    source: LastSource,
     index: InterestIndex<u32>,
     watchers: Slab<Watcher>,
     sessions: Slab<Session>,
@@ -286,6 +288,7 @@ impl Hub {
     fn new(routed: i64, seed: u64) -> Self {
         Hub {
             routed,
+            source: LastSource::default(),
             index: InterestIndex::default(),
             watchers: Slab::default(),
             sessions: Slab::default(),
@@ -377,7 +380,7 @@ impl Hub {
         let watcher = self.watchers.get_mut(slot);
         watcher.lagging = false;
         watcher.min_revision = cursor;
-        self.route_missing(slot, &missing, view);
+        self.route_missing(slot, &missing, &Source::new(view, cursor));
         true
     }
 
@@ -392,20 +395,20 @@ impl Hub {
     }
 
     /// Routes the missing changes to one watcher.
-    fn route_missing(&mut self, slot: u32, missing: &[Event], view: &Arc<View>) {
+    fn route_missing(&mut self, slot: u32, missing: &[Event], source: &Arc<Source>) {
         // No wake-up is needed: the session of the watcher is the caller.
         let mut wakes = Vec::new();
         let mut revision = 0;
         for event in missing {
             if event.revision.0 != revision {
-                self.flush(view, &mut wakes);
+                self.flush(source, &mut wakes);
                 revision = event.revision.0;
             }
             if self.watchers.get(slot).interest.covers(&event.key) {
                 touch(&mut self.watchers, &mut self.touched, slot, event);
             }
         }
-        self.flush(view, &mut wakes);
+        self.flush(source, &mut wakes);
     }
 
     fn route(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
@@ -416,6 +419,7 @@ impl Hub {
     }
 
     fn route_changes(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+        let source = &self.source.advance(view, self.routed + 1);
         let mut events = view
             .events(Revision(self.routed + 1), ReadMode::Blocking)
             .map(|event| event.expect("the newest changes are in memory"))
@@ -428,12 +432,12 @@ impl Hub {
                 .peek()
                 .is_none_or(|next| next.revision != event.revision);
             if event.sub > 0 || !is_last {
-                self.route_run(run.take(), view, wakes);
+                self.route_run(run.take(), source, wakes);
                 let (watchers, touched) = (&mut self.watchers, &mut self.touched);
                 self.index
                     .each(&event.key, |slot| touch(watchers, touched, slot, &event));
                 if is_last {
-                    self.flush(view, wakes);
+                    self.flush(source, wakes);
                 }
                 continue;
             }
@@ -442,14 +446,14 @@ impl Hub {
             self.index
                 .each_group(&event.key, |slots| groups.push(slots[0]));
             if !(groups == before && run.as_mut().is_some_and(|run| run.extend(&event))) {
-                self.route_run(run.take(), view, wakes);
+                self.route_run(run.take(), source, wakes);
                 run = (!groups.is_empty()).then(|| Run::new(event));
             }
         }
-        self.route_run(run, view, wakes);
+        self.route_run(run, source, wakes);
     }
 
-    fn route_run(&mut self, run: Option<Run>, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+    fn route_run(&mut self, run: Option<Run>, source: &Arc<Source>, wakes: &mut Vec<Waker>) {
         let Some(Run { event, last, bytes }) = run else {
             return;
         };
@@ -462,7 +466,7 @@ impl Hub {
                 self.touched.push(slot);
             }
         });
-        self.flush(view, wakes);
+        self.flush(source, wakes);
     }
 
     fn jump(&mut self, newest: i64, wakes: &mut Vec<Waker>) {
@@ -490,7 +494,7 @@ impl Hub {
     }
 
     /// Puts the changes of one revision or run into the inboxes of the touched watchers.
-    fn flush(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+    fn flush(&mut self, source: &Arc<Source>, wakes: &mut Vec<Waker>) {
         for slot in self.touched.drain(..) {
             let watcher = self.watchers.get_mut(slot);
             let changes = watcher.part.take().expect("touched");
@@ -498,7 +502,7 @@ impl Hub {
             let routed = Routed {
                 watch: watcher.watch,
                 changes,
-                view,
+                source,
                 bytes: std::mem::take(&mut watcher.part_bytes),
                 tail: &mut watcher.tail,
             };

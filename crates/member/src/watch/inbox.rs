@@ -5,12 +5,12 @@
 //! would keep their places while the others wait for seconds.
 
 use super::places::{Changes, Places};
+use super::source::Source;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::limits;
-use tenet_mvcc::View;
 
 /// Identifies a watch of a session by the client's id and a unique number, so that items of a
 /// cancelled watch do not reach a new one with the same id.
@@ -28,7 +28,7 @@ pub(super) enum Item {
         watch: WatchRef,
         places: Places,
         /// Keeps the changes readable after a compaction.
-        view: Arc<View>,
+        source: Arc<Source>,
     },
     /// The watch starts to lag: it has all events before this revision and reads the history from
     /// it.
@@ -69,7 +69,7 @@ pub(super) struct Tail {
 pub(super) struct Routed<'a> {
     pub(super) watch: WatchRef,
     pub(super) changes: Changes,
-    pub(super) view: &'a Arc<View>,
+    pub(super) source: &'a Arc<Source>,
     /// The size of their records.
     pub(super) bytes: usize,
     pub(super) tail: &'a mut Option<Tail>,
@@ -131,18 +131,14 @@ impl Contents {
         let Item::Changes {
             watch,
             places,
-            view,
+            source,
         } = self.items.get_mut(at)?
         else {
             return None;
         };
-        // All will be read from the newer view, with the values before them.
-        let (first, _) = places.revisions();
-        let is_readable = next.view.compact_revision().is_none_or(|at| at.0 < first);
-        if *watch != next.watch || !is_readable || !places.push(next.changes) {
+        if *watch != next.watch || !Arc::ptr_eq(source, next.source) || !places.push(next.changes) {
             return None;
         }
-        *view = Arc::clone(next.view);
         tail.bytes += next.bytes;
         self.revisions += next.changes.revision_count();
         Some(())
@@ -172,8 +168,7 @@ impl Inbox {
         wakes: &mut Vec<Waker>,
     ) -> bool {
         let mut contents = self.0.lock();
-        // A single watch has none to wait for, and its cursor keeps no old views in memory.
-        let is_backlog = watches > 1 && contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
+        let is_backlog = contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
         if is_backlog && contents.grow(&mut routed).is_some() {
             return true;
         }
@@ -187,7 +182,7 @@ impl Inbox {
         let item = Item::Changes {
             watch: routed.watch,
             places: Places::new(routed.changes),
-            view: Arc::clone(routed.view),
+            source: Arc::clone(routed.source),
         };
         contents.push(item, now_ms, wakes);
         true

@@ -5,7 +5,7 @@
 //! the client's requests and returns encoded responses when the transport can send them.
 //!
 //! The inbox of a session has references to changes (a revision and positions in it), not events.
-//! An event is read from the published view when it is sent. If the inbox is full or is not read
+//! An event is read from a published view when it is sent. If the inbox is full or is not read
 //! for a while, its references are dropped and only one revision per watcher is kept, the cursor.
 //! Such a watcher is *lagging*: it reads the history in revision order until it has caught up. So
 //! the cost of a client that does not read does not grow with the number of changes that it misses.
@@ -26,6 +26,7 @@ mod lag;
 mod places;
 mod session;
 mod slab;
+mod source;
 mod steps;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@ use super::hub::{Filter, Shared, WatchSpec, Watcher};
 use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
 use super::places::{Changes, Places};
+use super::source::Source;
 use crate::auth_info::AuthInfo;
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -93,7 +94,7 @@ impl Memo {
         &mut self,
         places: &Places,
         spec: &WatchSpec,
-        from: (&View, ReadMode),
+        (source, mode): (&Source, ReadMode),
     ) -> Result<(&Arc<Events>, i64), ReadError> {
         let (_, last) = places.revisions();
         let events = self.events.get_or_insert_default();
@@ -106,9 +107,9 @@ impl Memo {
             *events = Arc::default();
         }
         let own = Arc::get_mut(events).expect("not shared");
-        let mut sent = last;
+        let (view, mut sent) = (source.view(), last);
         for changes in places.iter() {
-            sent = read(changes, spec, from, own)?;
+            sent = read(changes, spec, (&view, mode), own)?;
             if own.bytes() >= limits::WATCH_RESPONSE_BYTES {
                 break;
             }
@@ -406,8 +407,8 @@ impl WatchSession {
             Item::Changes {
                 watch,
                 ref places,
-                ref view,
-            } => return self.send_changes(watch, places, (view, mode), out),
+                ref source,
+            } => return self.send_changes(watch, places, (source, mode), out),
             Item::Behind { watch, revision } => {
                 if self.watch(watch).is_some() {
                     self.lags.push_back(Lag {
@@ -442,21 +443,21 @@ impl WatchSession {
         &mut self,
         watch: WatchRef,
         places: &Places,
-        (view, mode): (&Arc<View>, ReadMode),
+        (source, mode): (&Arc<Source>, ReadMode),
         out: &mut Vec<Parted>,
     ) -> Result<(), ReadError> {
         let found = self.watches.get(&watch.id).map(Box::as_ref);
         let Some(Watch { spec, .. }) = found.filter(|found| found.epoch == watch.epoch) else {
             return Ok(());
         };
-        let (events, sent) = self.memo.read(places, spec, (view, mode))?;
+        let (events, sent) = self.memo.read(places, spec, (source, mode))?;
         let events = Arc::clone(events);
         if let Some(places) = places.after(sent) {
-            let view = Arc::clone(view);
+            let source = Arc::clone(source);
             self.inbox.put_back(Item::Changes {
                 watch,
                 places,
-                view,
+                source,
             });
         }
         let head = self.head(sent, watch.id);
