@@ -8,6 +8,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::client::{ResponseFuture, SendRequest};
@@ -101,7 +102,8 @@ where
 #[derive(Clone)]
 pub(crate) struct Connection {
     send: SendRequest<Bytes>,
-    head: Head,
+    /// Shared, since a copy for each of thousands of clients would not stay in the cache.
+    head: Arc<Head>,
 }
 
 /// The header that all calls of a method on a connection have in common.
@@ -141,7 +143,7 @@ impl Connection {
         );
         Ok(Connection {
             send,
-            head: Head { uri, headers },
+            head: Arc::new(Head { uri, headers }),
         })
     }
 
@@ -153,10 +155,11 @@ impl Connection {
     ) -> Result<Connection, CallError> {
         let token = HeaderValue::from_str(token)
             .map_err(|error| CallError::Protocol(format!("the server's token: {error}")))?;
-        self.head.headers.insert("token", token);
-        let mut parts = self.head.uri.into_parts();
+        let head = Arc::make_mut(&mut self.head);
+        head.headers.insert("token", token);
+        let mut parts = head.uri.clone().into_parts();
         parts.path_and_query = Some(PathAndQuery::from_static(path));
-        self.head.uri =
+        head.uri =
             Uri::from_parts(parts).map_err(|error| CallError::Protocol(error.to_string()))?;
         Ok(self)
     }
@@ -205,7 +208,7 @@ impl Connection {
             )));
         }
         body.advance(MESSAGE_HEAD_BYTES);
-        M::decode(body.freeze()).map_err(|error| CallError::Protocol(error.to_string()))
+        Ok(M::decode(body.freeze())?)
     }
 
     async fn exchange(
