@@ -81,6 +81,9 @@ pub const PEER_POSTS_WAITING_MAX: usize = 64;
 pub const PEER_POSTS_MAX: usize = 4;
 /// Bytes of messages that a stream collects before it sends them.
 pub const PEER_CHUNK_BYTES: usize = 128 * 1024;
+/// Time for which a leader waits for the next append to carry a new commit index. Watches and
+/// serializable reads on a follower can be behind by that much more.
+pub const RAFT_COMMIT_HELD_US_MAX: u64 = 500;
 /// Time after which an idle stream sends a heartbeat.
 pub const PEER_HEARTBEAT_MS: u64 = 1_666;
 /// Threads for the connections between members, if there are as many cores: one for each peer in a

@@ -8,6 +8,7 @@
 use crate::clock::SystemClock;
 use crate::disk::RealDisk;
 use crate::fatal;
+use crate::held_commits::HeldCommits;
 use crate::late_wake::LateWake;
 use crate::mailbox::Mailbox;
 use crate::metrics::Metrics;
@@ -191,7 +192,7 @@ pub(crate) fn run_consensus(
     tick: Duration,
     leases: &LeaseTime,
 ) {
-    let mut inputs = Vec::new();
+    let (mut inputs, mut commits) = (Vec::new(), HeldCommits::default());
     let start = Instant::now();
     let mut next_tick = start + tick;
     let mut next_time = start;
@@ -201,12 +202,15 @@ pub(crate) fn run_consensus(
     pass_on(out, mailboxes, metrics);
     loop {
         let until = next_tick.min(next_time);
+        let until = commits.deadline().map_or(until, |due| due.min(until));
         mailboxes.consensus.receive(&mut inputs, Some(until));
         mailboxes.received(&inputs);
         let now = Instant::now();
         for input in &mut inputs {
-            if let Input::Propose(proposal) = input {
-                proposal.waiter.propose(now);
+            match input {
+                Input::Propose(proposal) => proposal.waiter.propose(now),
+                Input::Peer(message) => commits.received(message),
+                _ => {}
             }
         }
         if now >= next_time {
@@ -242,6 +246,10 @@ pub(crate) fn run_consensus(
         let stopping = inputs.iter().any(|input| matches!(input, Input::Stop));
         let mut out = Outputs::default();
         actor.handle(&mut inputs, &mut out);
+        commits.pass(&mut out.messages, now);
+        if stopping || !out.conf_states.is_empty() {
+            out.messages.extend(commits.clear());
+        }
         pass_on(out, mailboxes, metrics);
         if stopping {
             // Answer what is queued. ResponseFuture senders see that the member is stopping.
