@@ -127,6 +127,11 @@ pub const PEER_SNAPSHOT_ANSWER_MS: u64 = 300_000;
 pub const WAL_SEGMENT_BYTES: u64 = 64_000_000;
 /// Bytes of one write to the WAL that bypasses the page cache. A larger batch takes several.
 pub const WAL_DIRECT_WRITE_BYTES_MAX: usize = 1024 * 1024;
+/// Largest append to the WAL after which zeros are written ahead. Larger ones would gain little, and
+/// write every block twice.
+pub const WAL_ZEROED_APPEND_BYTES_MAX: usize = 16 * 1024;
+/// Zeros that are written ahead at once. An append may have to wait for them.
+pub const WAL_ZEROED_AHEAD_BYTES: usize = 128 * 1024;
 /// Largest single WAL record that the reader accepts.
 pub const WAL_RECORD_BYTES_MAX: u64 = 1 << 30;
 /// Largest damaged end of the WAL that is examined; many times the size of a batch.

@@ -387,6 +387,9 @@ pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &M
             }
             return;
         }
+        if let Err(error) = disk.zero_ahead() {
+            fatal::exit("failed to write the WAL", &error);
+        }
     }
 }
 

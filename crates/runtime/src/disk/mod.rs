@@ -123,6 +123,15 @@ impl RealDisk {
         std::mem::take(&mut self.completions)
     }
 
+    /// Prepares the space behind the last append to the WAL. Called when no waiter depends on it.
+    pub(crate) fn zero_ahead(&mut self) -> Result<(), DiskError> {
+        let Some(segment) = &mut self.segment else {
+            return Ok(());
+        };
+        let zeroed = segment.zero_ahead();
+        zeroed.map_err(|error| disk_error("write", segment.path().clone(), &error))
+    }
+
     /// Runs operations and returns their result, for the start of a member.
     pub(crate) fn run(&mut self, ops: Vec<DiskOp>) -> Result<(), DiskError> {
         ops.into_iter().try_for_each(|op| self.execute(op))
@@ -145,7 +154,11 @@ impl RealDisk {
                 self.write_wal(&path, offset, &data)
             }
             DiskOp::Write { path, offset, data } => self.write(&path, offset, &data),
-            DiskOp::SetLen { path, len } => self.file(&path)?.set_len(len),
+            DiskOp::SetLen { path, len } => {
+                // Zeros would make the file longer again.
+                self.segment.take_if(|segment| *segment.path() == path);
+                self.file(&path)?.set_len(len)
+            }
             DiskOp::SyncData { path } => self.sync_data(&path),
             DiskOp::SyncDir { path } => {
                 self.sync_dir(&path)?;

@@ -7,6 +7,11 @@
 //! A direct write covers whole blocks, as the write-back of a page does: the bytes of the last block that
 //! were written before, and zeros behind the new ones. So it may be used only for appends to a file that
 //! has zeros behind its end. It is durable only after a sync, like any write.
+//!
+//! The first write to a block of reserved space changes the file's metadata, so its sync has to commit
+//! the journal of the file system as well. That takes several times as long, and with values of a few
+//! kilobytes it would be every sync. So zeros are written ahead of small appends, for many blocks at once.
+//! They change no byte of the file, and touch no block that has records.
 
 use super::system::{DIRECT_BYTES, open_direct, read_past_cache};
 use rustix::fs::{Advice, fadvise};
@@ -17,10 +22,14 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tenet_base::disk::FilePath;
-use tenet_base::limits::WAL_DIRECT_WRITE_BYTES_MAX;
+use tenet_base::limits::{
+    WAL_DIRECT_WRITE_BYTES_MAX, WAL_ZEROED_AHEAD_BYTES, WAL_ZEROED_APPEND_BYTES_MAX,
+};
 
 /// Pages are evicted in batches of this size: one system call for many costs less.
 const EVICT_BYTES: u64 = 1024 * 1024;
+/// Small appends in a row after which zeros are written. Under load a small batch between large ones is common.
+const SMALL_APPENDS_MIN: u32 = 4;
 
 /// A segment, from some offset on.
 #[derive(Debug)]
@@ -53,6 +62,16 @@ impl OpenSegment {
             direct: Direct::open(full, offset)?,
             ..OpenSegment::cached(path, offset)
         })
+    }
+
+    pub(super) fn path(&self) -> &FilePath {
+        &self.path
+    }
+
+    /// Writes zeros behind the end, if the next append is likely to be small and to reach a new block.
+    pub(super) fn zero_ahead(&mut self) -> io::Result<()> {
+        let direct = self.direct.as_mut();
+        direct.map_or(Ok(()), |direct| direct.zero_ahead(self.end))
     }
 
     /// Whether a write follows the last one.
@@ -102,6 +121,10 @@ struct Direct {
     /// From `aligned` on: what the last, partial block has so far.
     buffer: Vec<u8>,
     aligned: usize,
+    /// The offset up to which zeros were written ahead.
+    zeroed: u64,
+    /// Appends in a row that were small.
+    small_appends: u32,
 }
 
 impl Direct {
@@ -122,6 +145,8 @@ impl Direct {
             file,
             buffer,
             aligned,
+            zeroed: 0,
+            small_appends: 0,
         }))
     }
 
@@ -131,6 +156,10 @@ impl Direct {
         if offset + data.len() as u64 > self.room_bytes {
             return Ok(false);
         }
+        self.small_appends = match data.len() <= WAL_ZEROED_APPEND_BYTES_MAX {
+            true => self.small_appends.saturating_add(1),
+            false => 0,
+        };
         let buffer = &mut self.buffer[self.aligned..][..WAL_DIRECT_WRITE_BYTES_MAX];
         while !data.is_empty() {
             let kept = (offset - block_start(offset)) as usize;
@@ -151,6 +180,24 @@ impl Direct {
             (offset, data) = (offset + piece.len() as u64, rest);
         }
         Ok(true)
+    }
+
+    /// `end` is the offset behind the last append.
+    fn zero_ahead(&mut self, end: u64) -> io::Result<()> {
+        let is_ahead = self.zeroed >= end + WAL_ZEROED_APPEND_BYTES_MAX as u64;
+        if is_ahead || self.small_appends < SMALL_APPENDS_MIN {
+            return Ok(());
+        }
+        let start = self.zeroed.max(end.next_multiple_of(DIRECT_BYTES as u64));
+        let len = WAL_ZEROED_AHEAD_BYTES.min(self.room_bytes.saturating_sub(start) as usize);
+        let zeros = &mut self.buffer[self.aligned + DIRECT_BYTES..][..len];
+        zeros.fill(0);
+        self.zeroed = start + len as u64;
+        match self.file.write_all_at(zeros, start) {
+            // As in `append`, which then turns to the page cache.
+            Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(()),
+            written => written,
+        }
     }
 }
 
@@ -210,6 +257,37 @@ mod tests {
         );
     }
 
+    /// The file has ones in place of its zeros here, so that the writes can be seen.
+    #[test]
+    fn zeros_are_written_ahead_of_small_appends_and_never_beyond_the_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let (full, reserved) = (dir.path().join("segment"), 3 * WAL_ZEROED_AHEAD_BYTES + 100);
+        for len in [3_000, WAL_ZEROED_APPEND_BYTES_MAX + 1] {
+            std::fs::write(&full, vec![1; reserved]).unwrap();
+            let file = OpenOptions::new().write(true).open(&full).unwrap();
+            let mut segment = OpenSegment::direct(FilePath::new("segment"), &full, 0).unwrap();
+            let zeroes = segment.direct.is_some() && len <= WAL_ZEROED_APPEND_BYTES_MAX;
+            let mut ends_of_zeros = Vec::new();
+            for count in 1..=(reserved - 100) / len {
+                segment.append(&file, &vec![2; len]).unwrap();
+                segment.zero_ahead().unwrap();
+                let all = std::fs::read(&full).unwrap();
+                let (records, rest) = all.split_at(count * len);
+                assert!(records.iter().all(|byte| *byte == 2));
+                let zeros = rest.iter().position(|byte| *byte == 1).unwrap();
+                assert_eq!(all.len(), reserved);
+                if zeroes && count >= SMALL_APPENDS_MIN as usize {
+                    assert!(zeros >= WAL_ZEROED_APPEND_BYTES_MAX.min(rest.len() - 100));
+                    ends_of_zeros.push(count * len + zeros);
+                } else {
+                    assert!(zeros < DIRECT_BYTES, "{zeros} after {count} appends");
+                }
+            }
+            ends_of_zeros.dedup();
+            assert_eq!(ends_of_zeros.len(), if zeroes { 3 } else { 0 });
+        }
+    }
+
     #[test]
     fn direct_appends_of_any_length_leave_what_plain_ones_would() {
         let dir = tempfile::tempdir().unwrap();
@@ -230,6 +308,7 @@ mod tests {
         for len in lens {
             let data = Vec::from_iter((0..len).map(|_| 1 + rng.below(255) as u8));
             segment.append(&file, &data).unwrap();
+            segment.zero_ahead().unwrap();
             twin.resize(twin.len().max(end + len), 0);
             twin[end..][..len].copy_from_slice(&data);
             end += len;
