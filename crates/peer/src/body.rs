@@ -18,6 +18,10 @@ use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SILENCE_MS, PEER_SNAPSHOT_
 use tenet_proto::peer::Form;
 use tokio::time::timeout;
 
+/// Shorter pieces are copied. A piece keeps hyper's whole buffer of at least 8 KiB in memory, for as long
+/// as the log has an entry of it.
+const SHARED_PIECE_BYTES_MIN: usize = 4 * 1024;
+
 /// The body of a request that this member sends.
 pub(crate) enum RequestBody {
     /// A complete body.
@@ -104,7 +108,10 @@ async fn next_piece_within(body: &mut Incoming, wait_ms: u64) -> Result<Option<B
             Ok(Some(Ok(frame))) => {
                 // Trailers are ignored.
                 if let Ok(piece) = frame.into_data() {
-                    return Ok(Some(piece));
+                    return Ok(Some(match piece.len() < SHARED_PIECE_BYTES_MIN {
+                        true => Bytes::copy_from_slice(&piece),
+                        false => piece,
+                    }));
                 }
             }
         }

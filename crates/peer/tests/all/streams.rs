@@ -92,6 +92,20 @@ async fn appended_entries_arrive_in_order_and_whole() {
     assert!(counts.received_bytes.get() > 2_000 * 2_400);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_entry_does_not_keep_the_buffer_of_its_connection() {
+    let (a, b) = pair().await;
+    for at in 0..3 {
+        a.transport.send(vec![append(a.id, b.id, at, 100)]);
+        b.until("the next", |seen| seen.messages.len() as u64 > at)
+            .await;
+    }
+    let mut first = b.recorder.take_messages().swap_remove(0);
+    let memory = first.entries.swap_remove(0).data.try_into_mut();
+    let kept_bytes = memory.expect("nothing else uses it").capacity();
+    assert!((100..200).contains(&kept_bytes), "{kept_bytes}");
+}
+
 /// On one thread, this task sees how much the stream has sent between two of its own turns.
 #[tokio::test]
 async fn other_tasks_run_between_the_long_messages_of_a_backlog() {

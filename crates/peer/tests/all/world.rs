@@ -54,6 +54,10 @@ impl Recorder {
         look(&self.seen.lock().unwrap())
     }
 
+    pub(crate) fn take_messages(&self) -> Vec<Message> {
+        std::mem::take(&mut self.seen.lock().unwrap().messages)
+    }
+
     fn write(&self, change: impl FnOnce(&mut Seen)) {
         change(&mut self.seen.lock().unwrap());
     }
