@@ -285,11 +285,7 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
                 .map(|a| Mail::Message(LogInput::Append(a))),
         );
     }
-    if !applies.is_empty() {
-        mailboxes
-            .applier
-            .push_all(applies.into_iter().map(Mail::Message));
-    }
+    send_applies(applies, mailboxes);
     // The applier has to know the waiters first: a forwarded proposal could be committed before.
     if !out.messages.is_empty() {
         mailboxes.outlet(|outlet| match is_light {
@@ -319,6 +315,19 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             metrics.slow_read_indexes.add(1);
         }
         log_notice(&notice);
+    }
+}
+
+/// Sends inputs to the applier. The waiters of forwarded proposals alone do not wake its thread: it needs
+/// them only with their entries, or with the time at which they expire.
+fn send_applies(applies: Vec<ApplyInput<TaskWaiter>>, mailboxes: &Mailboxes) {
+    let only_waiters = applies
+        .iter()
+        .all(|input| matches!(input, ApplyInput::Awaited(_)));
+    let mail = applies.into_iter().map(Mail::Message);
+    match only_waiters {
+        true => mail.for_each(|mail| mailboxes.applier.push_quietly(mail, || true)),
+        false => mailboxes.applier.push_all(mail),
     }
 }
 
