@@ -427,9 +427,13 @@ fn servers_table(raw: &Value) -> String {
             table.row([scenario, "failed"], None, cell);
         }
     }
-    if scenarios.iter().any(|(name, _)| *name == MANY_CLIENTS) {
-        let cell = |server: &str| throughput_kept(&scenarios, server).map(|of| format!("{of:.2}"));
-        table.row([MANY_CLIENTS, "throughput over own peak"], None, cell);
+    if let Some((name, many)) = scenarios
+        .iter()
+        .find(|(name, _)| name.ends_with(MANY_CLIENTS))
+    {
+        let kept = |server: &str| throughput_kept(many, &scenarios, server);
+        let cell = |server: &str| kept(server).map(|of| format!("{of:.2}"));
+        table.row([name, "throughput over own peak"], None, cell);
     }
     table.text
 }
@@ -495,14 +499,13 @@ fn failed_percent(reports: &[&Value]) -> Option<f64> {
     (all > 0).then(|| failed as f64 * 100.0 / all as f64)
 }
 
-/// The throughput of puts with 16,000 clients, relative to the highest.
-fn throughput_kept(scenarios: &[(&str, Runs<'_>)], server: &str) -> Option<f64> {
-    let median = |runs| spread_of(&THROUGHPUT, runs, server).map(|spread| spread.median);
-    let puts = scenarios.iter().filter(|(name, _)| name.starts_with("put"));
+/// The throughput of puts with `many` clients, relative to the highest.
+fn throughput_kept(many: &Runs<'_>, scenarios: &[(&str, Runs<'_>)], server: &str) -> Option<f64> {
+    let median = |runs: &Runs<'_>| spread_of(&THROUGHPUT, runs, server).map(|spread| spread.median);
+    let puts = scenarios.iter().filter(|(name, _)| name.contains("put, "));
     let peak = puts
         .filter_map(|(_, runs)| median(runs))
         .fold(0.0, f64::max);
-    let (_, many) = scenarios.iter().find(|(name, _)| *name == MANY_CLIENTS)?;
     Some(median(many)? / peak)
 }
 

@@ -143,8 +143,8 @@ pub(super) const GROUPS: &[Group] = &[
     },
 ];
 
-/// The scenario whose throughput is compared with the highest of a server.
-pub(super) const MANY_CLIENTS: &str = "put, 64 connections x 16,000 clients";
+/// Ends the name of a scenario whose throughput is compared with the highest of a server.
+pub(super) const MANY_CLIENTS: &str = "x 16,000 clients";
 
 /// The scenarios of [`steady`] with the arguments of the load generator. The first ones put the
 /// keys that the later ones read.
@@ -161,7 +161,10 @@ pub(super) const STEADY: &[(&str, &str)] = &[
         "put, 64 connections x 1,000 clients",
         "put --conns 64 --clients 1000",
     ),
-    (MANY_CLIENTS, "put --conns 64 --clients 16000"),
+    (
+        "put, 64 connections x 16,000 clients",
+        "put --conns 64 --clients 16000",
+    ),
     ("put, 1 client", "put --conns 1 --clients 1"),
     (
         "get, linearizable, 8 connections x 1,000 clients",
@@ -402,15 +405,16 @@ fn lease(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Measur
     Ok(measured)
 }
 
-const CLIENT_OF_LEADER: &str = "three members: put, 1 client of the leader";
-
 /// Scenarios of [`cluster`]. Several clients are spread over all members.
 const CLUSTER: &[(&str, &str)] = &[
     (
         "three members: put, 99 connections x 1,000 clients",
         "put --conns 99 --clients 1000 --val-size 256",
     ),
-    (CLIENT_OF_LEADER, "put --conns 1 --clients 1 --val-size 256"),
+    (
+        "three members: put, 1 client of the leader",
+        "put --conns 1 --clients 1 --val-size 256",
+    ),
     (
         "three members: put, 1 client of a follower",
         "put --conns 1 --clients 1 --val-size 256",
@@ -422,6 +426,15 @@ const CLUSTER: &[(&str, &str)] = &[
     (
         "three members: get, serializable, 99 connections x 1,000 clients",
         "range --conns 99 --clients 1000 --consistency s",
+    ),
+    (
+        "three members: put of 4 kB, 1 client of the leader",
+        "put --conns 1 --clients 1 --val-size 4000",
+    ),
+    // Last, since a server may take long to recover from it.
+    (
+        "three members: put, 99 connections x 16,000 clients",
+        "put --conns 99 --clients 16000 --val-size 256",
     ),
 ];
 
@@ -444,7 +457,8 @@ fn cluster(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Vec<Meas
     let mut measured = Vec::new();
     for (scenario, words) in CLUSTER {
         // A single client calls the first member.
-        members.sort_by_cached_key(|member| member.is_leader() != (*scenario == CLIENT_OF_LEADER));
+        let wants_leader = scenario.ends_with("of the leader");
+        members.sort_by_cached_key(|member| member.is_leader() != wants_leader);
         let words = format!("{words} --key-size 8 --duration {time} --warm-up 1s");
         measured.push(Measured {
             scenario,
