@@ -19,6 +19,24 @@ pub(super) struct Fact {
     pub(super) kv: Option<Kv>,
 }
 
+/// For each key, spans of revisions: those after the first, up to the last.
+#[derive(Debug, Default)]
+struct Spans(BTreeMap<String, BTreeMap<i64, i64>>);
+
+impl Spans {
+    fn add(&mut self, key: &str, first: i64, last: i64) {
+        let spans = self.0.entry(key.to_owned()).or_default();
+        let known = spans.entry(first).or_insert(last);
+        *known = last.max(*known);
+    }
+
+    fn cover(&self, key: &str, revision: i64) -> bool {
+        let spans = self.0.get(key);
+        let span = spans.and_then(|spans| spans.range(..revision).next_back());
+        span.is_some_and(|(_, last)| revision <= *last)
+    }
+}
+
 /// The evidence of a history.
 #[derive(Debug)]
 pub(super) struct Evidence<'a> {
@@ -26,6 +44,9 @@ pub(super) struct Evidence<'a> {
     makers: BTreeMap<i64, usize>,
     /// What was seen of the revisions without a known maker.
     facts: BTreeMap<i64, Vec<Fact>>,
+    /// Revisions that later answers show not to have changed a key, and not to have deleted it.
+    unchanged: Spans,
+    undeleted: Spans,
     /// For each revision that was seen, the first time at which it or a later one was.
     first_seen: BTreeMap<i64, i64>,
     /// The newest revision that any client saw.
@@ -42,6 +63,8 @@ impl<'a> Evidence<'a> {
         let mut evidence = Evidence {
             makers: BTreeMap::new(),
             facts: BTreeMap::new(),
+            unchanged: Spans::default(),
+            undeleted: Spans::default(),
             first_seen: BTreeMap::new(),
             newest: FIRST,
             coverage: Coverage::default(),
@@ -76,8 +99,15 @@ impl<'a> Evidence<'a> {
 
     /// Whether these changes agree with everything that was seen of a revision.
     pub(super) fn fits(&self, revision: i64, changes: &[Change]) -> bool {
-        let facts = self.facts.get(&revision).map_or(&[][..], Vec::as_slice);
-        facts.iter().all(|fact| {
+        let is_refuted = |change: &Change| {
+            self.unchanged.cover(&change.key, revision)
+                || (change.now.is_none() && self.undeleted.cover(&change.key, revision))
+        };
+        // With a known maker, it is the later answer that is reported.
+        if self.maker(revision).is_none() && changes.iter().any(is_refuted) {
+            return false;
+        }
+        self.facts(revision).iter().all(|fact| {
             changes
                 .iter()
                 .any(|change| change.key == fact.key && change.now.as_deref() == fact.kv.as_ref())
@@ -127,6 +157,11 @@ impl<'a> Evidence<'a> {
                 ));
             }
             self.fact(kv.modified, &kv.key, Some(kv));
+            self.undeleted.add(&kv.key, kv.created, kv.modified);
+            if matches!(&op.request, Request::Range(range) if range.revision == 0 && !range.serializable)
+            {
+                self.unchanged.add(&kv.key, kv.modified, op.revision);
+            }
         });
         wrong.map(|what| Violation::of(Property::Revisions, what, &[op]))
     }

@@ -12,6 +12,8 @@
 //! Invariant: every operation of an accepted order ran in the model, one after another, between its
 //! call and its answer. So an accepted history is linearizable, however the steps were chosen.
 
+mod dead_end;
+
 use std::collections::BTreeSet;
 
 use tenet_base::limits;
@@ -19,7 +21,7 @@ use tenet_base::limits;
 use super::evidence::{Evidence, may_change, wrote};
 use super::format::{Answer, Operation, Refusal, Request, json, millis};
 use super::model::{Lease, Outcome, Store};
-use super::report::{Property, Violation};
+use super::report::Violation;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
@@ -361,10 +363,18 @@ impl<'a> Search<'a> {
         }
         steps.extend(here.iter().copied().map(Step::Operation));
         let knows_next = self.evidence.maker(now + 1).is_some();
-        for place in self.blocked(&here, horizon) {
-            self.needs(place, here.is_empty() && !knows_next, &mut steps);
+        let may_write = here.is_empty() && !knows_next;
+        let first = self.waiting.first().map(|(_, place)| *place);
+        let due = here
+            .iter()
+            .copied()
+            .chain(self.known_writers())
+            .chain(first);
+        for place in due.filter(ready) {
+            self.needs(place, may_write, &mut steps);
         }
-        if here.is_empty() && !knows_next && now < self.evidence.newest {
+        let mut unreported = Vec::new();
+        if may_write && now < self.evidence.newest {
             let lost: Vec<usize> = self.lost.iter().copied().filter(ready).collect();
             let ended = self
                 .store
@@ -372,13 +382,25 @@ impl<'a> Search<'a> {
                 .filter(|(_, lease)| !lease.keys.is_empty());
             let ended: Vec<i64> = ended.map(|(id, _)| id).collect();
             // Steps that agree with all watches come first; if none fits, a watch missed an event.
-            steps.extend(lost.iter().copied().map(Step::ReportedOperation));
+            // Expiries are far fewer than lost writes, so a wrong guess of one costs little.
             steps.extend(ended.iter().copied().map(Step::ReportedExpiry));
+            steps.extend(lost.iter().copied().map(Step::ReportedOperation));
             if !self.trusts_watches {
-                steps.extend(lost.into_iter().map(Step::Operation));
-                steps.extend(ended.into_iter().map(Step::Expiry));
+                unreported.extend(lost.into_iter().map(Step::Operation));
+                unreported.extend(ended.into_iter().map(Step::Expiry));
             }
         }
+        // These can still wait. What they need is only a guess now, which may fail much later.
+        for place in self
+            .unpinned
+            .iter()
+            .chain(&self.lost)
+            .copied()
+            .filter(ready)
+        {
+            self.needs(place, may_write, &mut steps);
+        }
+        steps.extend(unreported);
         steps
     }
 
@@ -391,18 +413,6 @@ impl<'a> Search<'a> {
         let revokes =
             revokes.filter(|place| matches!(self.ops[*place].request, Request::Revoke(_)));
         self.evidence.maker(next).into_iter().chain(revokes)
-    }
-
-    /// Operations that could come next by their time, but do not match the model.
-    fn blocked(&self, here: &[usize], horizon: i64) -> Vec<usize> {
-        let mut blocked: Vec<usize> = self.unpinned.iter().copied().collect();
-        blocked.extend(here);
-        blocked.extend(self.known_writers());
-        blocked.extend(self.waiting.first().map(|(_, place)| *place));
-        blocked.extend(&self.lost);
-        blocked.retain(|place| self.ops[*place].call <= horizon);
-        blocked.dedup();
-        blocked
     }
 
     /// Adds the unacknowledged steps that would have to come before an operation for its answer to
@@ -485,14 +495,8 @@ impl<'a> Search<'a> {
     /// Takes a step, if it is possible now. After an error the caller must undo what was done.
     fn take(&mut self, step: Step) -> Result<(), String> {
         match step {
-            Step::ReportedOperation(place) => {
-                self.take(Step::Operation(place))?;
-                self.was_reported()
-            }
-            Step::ReportedExpiry(id) => {
-                self.take(Step::Expiry(id))?;
-                self.was_reported()
-            }
+            Step::ReportedOperation(place) => self.take_reported(Step::Operation(place)),
+            Step::ReportedExpiry(id) => self.take_reported(Step::Expiry(id)),
             Step::Expiry(id) => {
                 self.end(id)?;
                 self.undo.push(Undo::Expired);
@@ -516,8 +520,12 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn was_reported(&self) -> Result<(), String> {
-        let revision = self.store.revision();
+    fn take_reported(&mut self, step: Step) -> Result<(), String> {
+        let revision = self.store.revision() + 1;
+        self.take(step)?;
+        if self.store.revision() < revision {
+            return Err("it makes no revision".into());
+        }
         match self
             .evidence
             .was_reported(revision, self.store.changes(revision))
@@ -658,88 +666,6 @@ impl<'a> Search<'a> {
         let lease = self.store.remove_lease(id);
         self.undo.push(Undo::Ended(id, lease));
         wrote
-    }
-
-    fn note_dead_end(&mut self) {
-        let depth = self.undo.len();
-        if self
-            .deepest
-            .as_ref()
-            .is_none_or(|(before, _)| *before < depth)
-        {
-            let violation = self.explain();
-            self.deepest = Some((depth, violation));
-        }
-    }
-
-    /// Why no step is possible here.
-    fn explain(&mut self) -> Violation {
-        let now = self.store.revision();
-        let mut what = format!("no order of the operations explains what follows revision {now}");
-        let mut evidence = Vec::new();
-        let first = self.waiting.first().map(|(_, place)| *place);
-        let writer = self.evidence.maker(now + 1);
-        if writer.is_none() && now < self.evidence.newest {
-            what += &format!(": no request can have made revision {}", now + 1);
-            for fact in self.evidence.facts(now + 1) {
-                let seen = json(&fact.kv);
-                evidence.push(format!(
-                    "revision {}, {} was seen as {seen}",
-                    now + 1,
-                    fact.key
-                ));
-            }
-        }
-        for place in first
-            .into_iter()
-            .chain(writer.filter(|writer| Some(*writer) != first))
-        {
-            let why = self.why_not(place);
-            evidence.push(format!("{}; {why}", self.ops[place]));
-        }
-        Violation::new(Property::Linearizable, what, evidence)
-    }
-
-    fn why_not(&mut self, place: usize) -> String {
-        let (op, now) = (self.ops[place], self.store.revision());
-        let (role, looks) = (self.roles[place], self.store.peek(&op.request));
-        if role == Role::Pinned && op.revision < now {
-            let next = self.makers.get(op.revision as usize + 1).copied().flatten();
-            let by = match next {
-                Some(next) => format!("operation {}", self.ops[next].id),
-                None => "an expired lease".into(),
-            };
-            return format!("but {by} had made revision {}", op.revision + 1);
-        }
-        if matches!(role, Role::Pinned | Role::Writes) && op.revision > now + 1 {
-            return format!("revision {} did not exist yet", op.revision - 1);
-        }
-        if role == Role::Unpinned {
-            return match self.store.refusal(&op.request) {
-                Some(refusal) => format!("the model rejects it: {refusal:?}"),
-                None => "no lease or compaction in its time explains it".into(),
-            };
-        }
-        if let (Role::Pinned, Some(answer)) = (role, looks) {
-            return format!("the model answers {}", json(&answer));
-        }
-        let undo_len = self.undo.len();
-        let why = self.take(Step::Operation(place));
-        self.undo_to(undo_len);
-        why.err()
-            .unwrap_or_else(|| "it fits, but not what follows".into())
-    }
-
-    fn verdict(&mut self, aborted: bool) -> Violation {
-        let deepest = self.deepest.take().map(|(_, violation)| violation);
-        let mut violation = deepest.unwrap_or_else(|| {
-            let what = "no order of the operations explains the first answer".into();
-            Violation::new(Property::Linearizable, what, Vec::new())
-        });
-        if aborted {
-            violation.what += " (the search reached its limit: there may be an order)";
-        }
-        violation
     }
 }
 

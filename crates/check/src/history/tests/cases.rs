@@ -273,6 +273,79 @@ fn a_lease_expires_but_not_too_early() {
         .refused("no order");
 }
 
+/// An early guess that is wrong shows only many steps later, and all choices in between are tried first.
+#[test]
+fn a_slow_renewal_does_not_end_its_lease_while_other_steps_are_possible() {
+    let answer = |revision| Some((revision, Answer::Put(PutAnswer::default())));
+    let report = Builder::default()
+        .grant(0, 1, 7, 2)
+        .renewal(S, 9 * S, 7, 0)
+        .put(3 * S, 3 * S + 1, "lost", 0)
+        .read(4 * S, 4 * S + 1, 2, Some(("lost", 2, 2, 1)))
+        .op(5 * S, 5 * S + 1, put("a", "1", 7), answer(3))
+        .op(6 * S, 6 * S + 1, put("a", "2", 0), answer(4))
+        .verdict()
+        .unwrap();
+    assert_eq!((report.expired, report.backtracks), (1, 0));
+}
+
+#[test]
+fn a_lost_revoke_that_makes_no_revision_is_not_tried_for_one() {
+    let attached = Some((3, Answer::Put(PutAnswer::default())));
+    let report = Builder::default()
+        .grant(0, 1, 7, 2)
+        .op(2, 3, Request::Revoke(LeaseName { lease: 7 }), None)
+        .put(4, 5, "lost", 0)
+        .op(6, 7, put("a", "1", 7), attached)
+        .verdict()
+        .unwrap();
+    assert_eq!((report.lost_applied, report.backtracks), (1, 0));
+}
+
+#[test]
+fn expiries_that_no_watch_saw_are_found_among_many_writes_without_an_answer() {
+    let mut history = Builder::default();
+    let leases = || (1..).zip(["j", "k", "l", "m", "n"]);
+    for (lease, _) in leases() {
+        history = history.grant(0, 1, lease, 2);
+    }
+    for (lease, key) in leases() {
+        let attached = Some((1 + lease, Answer::Put(PutAnswer::default())));
+        history = history.op(10 * lease, 10 * lease + 1, put(key, "1", lease), attached);
+    }
+    for number in 0..400 {
+        history = history.op(S, S + 1, put("lost", &number.to_string(), 0), None);
+    }
+    // The first two leases are overdue too, but one key was read later, and one was overwritten.
+    let seen = |key: &str, created, modified, version, lease| {
+        let (key, value) = (key.into(), "1".into());
+        let kvs = vec![Kv {
+            key,
+            value,
+            created,
+            modified,
+            version,
+            lease,
+        }];
+        Some((
+            10,
+            Answer::Range(RangeAnswer {
+                kvs,
+                count: 1,
+                more: false,
+            }),
+        ))
+    };
+    let overwritten = Some((10, Answer::Put(PutAnswer::default())));
+    let report = history
+        .op(4 * S, 4 * S + 1, put("k", "1", 0), overwritten)
+        .op(5 * S, 5 * S + 1, read("j", 0), seen("j", 2, 2, 1, 1))
+        .op(5 * S, 5 * S + 1, read("k", 0), seen("k", 3, 10, 2, 0))
+        .verdict()
+        .unwrap();
+    assert_eq!((report.expired, report.backtracks), (3, 0));
+}
+
 #[test]
 fn the_keys_of_a_lease_are_deleted_with_it_in_one_revision() {
     let attached = |revision| Some((revision, Answer::Put(PutAnswer::default())));
