@@ -52,7 +52,10 @@ impl HeldCommits {
         }
         let sent = Vec::with_capacity(messages.len());
         for message in std::mem::replace(messages, sent) {
-            self.follower(message.to).pass(message, now, messages);
+            match self.receiver_of(&message) {
+                Some(follower) => follower.pass(message, now, messages),
+                None => messages.push(message),
+            }
         }
         for follower in &mut self.0 {
             follower.release_if_due(now, messages);
@@ -70,19 +73,20 @@ impl HeldCommits {
         self.0.drain(..).filter_map(|one| one.held)
     }
 
-    fn follower(&mut self, id: u64) -> &mut Follower {
-        let at = self.0.iter().position(|one| one.id == id);
-        let at = at.unwrap_or_else(|| {
+    /// Only an append adds a follower: responses also go to senders that are not members.
+    fn receiver_of(&mut self, message: &Message) -> Option<&mut Follower> {
+        let at = self.0.iter().position(|one| one.id == message.to);
+        let at = at.unwrap_or(self.0.len());
+        if at == self.0.len() && is(message, MessageType::App) {
             self.0.push(Follower {
-                id,
+                id: message.to,
                 due: None,
                 held: None,
                 streak: 0,
                 streak_needed: STREAK_MIN,
             });
-            self.0.len() - 1
-        });
-        &mut self.0[at]
+        }
+        self.0.get_mut(at)
     }
 }
 
@@ -227,6 +231,14 @@ mod tests {
         let sent = leader.send(SOON, &transfer);
         assert_eq!(sent, [&[announcement(2, 1)][..], &transfer].concat());
         assert_eq!(Vec::from_iter(leader.commits.clear()), [announcement(3, 1)]);
+    }
+
+    #[test]
+    fn only_those_that_get_appends_are_remembered() {
+        let mut leader = Leader::after(1);
+        let refusal = [message(MessageType::VoteResp, 9, 0)];
+        assert_eq!(leader.send(SOON, &refusal), refusal);
+        assert_eq!(leader.commits.0.len(), 2);
     }
 
     #[test]
