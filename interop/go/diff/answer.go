@@ -22,6 +22,8 @@ type answer struct {
 type line struct {
 	label   string
 	message proto.Message
+	// For the events of a watch: the index of the first one after each time that it was opened.
+	openings []int
 }
 
 func failed(err error) answer {
@@ -36,7 +38,7 @@ func (a answer) equal(other answer) bool {
 		return false
 	}
 	for i, line := range a.lines {
-		if line.label != other.lines[i].label || !sameMessage(line.message, other.lines[i].message) {
+		if line.label != other.lines[i].label || !line.sameMessage(other.lines[i].message) {
 			return false
 		}
 	}
@@ -44,22 +46,21 @@ func (a answer) equal(other answer) bool {
 }
 
 // sameMessage allows for one race in etcd: it learns only after it has opened a watch that the watch
-// wants previous values, so the first events may lack them.
-func sameMessage(reference, tested proto.Message) bool {
-	if proto.Equal(reference, tested) {
+// wants previous values, so the first events may lack them, also those of a resumed watch.
+func (reference line) sameMessage(tested proto.Message) bool {
+	if proto.Equal(reference.message, tested) {
 		return true
 	}
-	lacking, ok := reference.(*pb.WatchResponse)
+	lacking, ok := reference.message.(*pb.WatchResponse)
 	complete, both := tested.(*pb.WatchResponse)
 	if !ok || !both || len(lacking.Events) != len(complete.Events) {
 		return false
 	}
 	complete = proto.Clone(complete).(*pb.WatchResponse)
-	for i, event := range lacking.Events {
-		if event.PrevKv != nil {
-			break
+	for _, first := range reference.openings {
+		for i := first; i < len(lacking.Events) && lacking.Events[i].PrevKv == nil; i++ {
+			complete.Events[i].PrevKv = nil
 		}
-		complete.Events[i].PrevKv = nil
 	}
 	return proto.Equal(lacking, complete)
 }
@@ -131,7 +132,7 @@ func (s *seat) request(ctx context.Context, ask any) answer {
 	}
 	s.incoming(ask, got.message)
 	normalize(ask.(proto.Message), got.message)
-	return answer{lines: []line{{"", got.message}}}
+	return answer{lines: []line{{message: got.message}}}
 }
 
 // finishCompaction waits until the last compaction is finished. Its end changes the response to

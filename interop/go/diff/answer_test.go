@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Only the first events of etcd may lack previous values.
+// Only the first events after etcd has opened a watch may lack previous values.
 func TestPreviousValuesMayBeMissingAtTheBeginning(t *testing.T) {
 	events := func(previous ...string) *pb.WatchResponse {
 		answer := &pb.WatchResponse{}
@@ -21,20 +21,27 @@ func TestPreviousValuesMayBeMissingAtTheBeginning(t *testing.T) {
 		return answer
 	}
 	whole := events("a", "b", "c")
+	created, resumed := []int{0}, []int{0, 1}
 	for _, one := range []struct {
+		openings          []int
 		reference, tested *pb.WatchResponse
 		same              bool
 	}{
-		{whole, whole, true},
-		{events("", "b", "c"), whole, true},
-		{events("", "", "c"), whole, true},
-		{events("a", "", "c"), whole, false},
-		{whole, events("", "b", "c"), false},
-		{events("", "x", "c"), whole, false},
-		{events("", "b"), whole, false},
+		{created, whole, whole, true},
+		{created, events("", "b", "c"), whole, true},
+		{created, events("", "", "c"), whole, true},
+		{created, events("a", "", "c"), whole, false},
+		{created, whole, events("", "b", "c"), false},
+		{created, events("", "x", "c"), whole, false},
+		{created, events("", "b"), whole, false},
+		{resumed, events("a", "", "c"), whole, true},
+		{resumed, events("a", "b", ""), whole, false},
+		{resumed, whole, events("a", "", "c"), false},
+		{nil, events("", "b", "c"), whole, false},
 	} {
-		if got := sameMessage(one.reference, one.tested); got != one.same {
-			t.Errorf("%v and %v: %v", one.reference, one.tested, got)
+		reference := line{message: one.reference, openings: one.openings}
+		if got := reference.sameMessage(one.tested); got != one.same {
+			t.Errorf("%v, opened at %v, and %v: %v", one.reference, one.openings, one.tested, got)
 		}
 	}
 }

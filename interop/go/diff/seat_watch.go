@@ -391,13 +391,14 @@ func (s *seat) unseen() answer {
 // events returns the events of a watch that were not compared yet.
 func (s *seat) events(on *session, id int64, w *watch) []line {
 	on.mu.Lock()
-	events := w.events
-	w.events = nil
-	on.mu.Unlock()
-	if len(events) == 0 {
+	defer on.mu.Unlock()
+	if len(w.events) == 0 {
 		return nil
 	}
-	return []line{s.line(on, &pb.WatchResponse{WatchId: id, Events: events})}
+	all := s.line(on, &pb.WatchResponse{WatchId: id, Events: w.events})
+	all.openings = w.openings
+	w.events, w.openings = nil, nil
+	return []line{all}
 }
 
 // notices waits until each watch with progress notifications has got one for the newest revision.
@@ -494,6 +495,7 @@ func (s *seat) resumeWatch(ctx context.Context, on *session, id int64, old *watc
 		kept := slices.DeleteFunc(old.events, func(event *mvccpb.Event) bool {
 			return event.Kv.ModRevision > old.settled
 		})
+		w.openings = append(slices.DeleteFunc(old.openings, func(at int) bool { return at >= len(kept) }), len(kept))
 		w.events = append(kept, w.events...)
 		w.checked, w.due, w.told = old.checked, old.due, min(old.told, old.settled)
 	}
@@ -508,5 +510,5 @@ func (s *seat) line(on *session, r *pb.WatchResponse) line {
 	s.translate(r.ProtoReflect(), terms{
 		lease: s.leaseIn, revision: s.revisionIn, start: s.revisionIn, exact: s.exactIn, key: s.keyIn,
 	})
-	return line{fmt.Sprintf("stream %d", on.number), r}
+	return line{label: fmt.Sprintf("stream %d", on.number), message: r}
 }

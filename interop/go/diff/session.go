@@ -58,6 +58,8 @@ type watch struct {
 	// Events that were not compared yet, and those of an incomplete response.
 	events []*mvccpb.Event
 	parts  []*mvccpb.Event
+	// The places in events at which the watch was created or resumed.
+	openings []int
 	// The newest revision up to which the watch is complete, and that of the last progress
 	// notification.
 	last, told int64
@@ -196,7 +198,7 @@ func (s *session) takeCreated(r *pb.WatchResponse) {
 		if from == 0 {
 			from = r.Header.GetRevision() + 1
 		}
-		s.watches[r.WatchId] = &watch{ask: s.asked, from: from, last: from - 1, settled: from - 1}
+		s.watches[r.WatchId] = &watch{ask: s.asked, from: from, last: from - 1, settled: from - 1, openings: []int{0}}
 	}
 	s.asked = nil
 }
@@ -249,8 +251,8 @@ func (s *session) takeEvents(w *watch, r *pb.WatchResponse) {
 		s.breaks("%d: a fragment without asking for fragments", id)
 	}
 	// In etcd 3.7.1, the option takes effect only after the watch has begun, so the first response is
-	// sometimes sent as a whole.
-	tooEarly := s.peer.name == referenceName && len(w.events) == 0
+	// sometimes sent as a whole. A resumed watch has older events, but no newest one yet.
+	tooEarly := s.peer.name == referenceName && w.newest == 0
 	if w.ask.Fragment && len(r.Events) > 1 && proto.Size(r) > fragmentBytesMax && !tooEarly {
 		s.breaks("%d: a response of %d bytes, above the limit for fragments", id, proto.Size(r))
 	}
