@@ -39,6 +39,8 @@ type history struct {
 	newestTime int64
 	// Key-values and deletes that were seen at revisions without a known maker.
 	facts map[int64][]fact
+	// The newest revision at which each version of a key was seen to be current.
+	current map[version]int64
 	// The number of events of each revision that a watch of all keys has reported.
 	whole           map[int64]int
 	lostGrants      map[int64]*lines.Op
@@ -47,6 +49,11 @@ type history struct {
 	compactions     []*lines.Op
 	// The revisions of the acknowledged compactions, in ascending order.
 	doneCompactions []int64
+}
+
+type version struct {
+	key string
+	mod int64
 }
 
 type fact struct {
@@ -91,6 +98,7 @@ func gather(all []lines.Line) *history {
 	h := &history{
 		maker: map[int64]bool{}, standing: map[int64]int{}, facts: map[int64][]fact{},
 		lostGrants: map[int64]*lines.Op{}, lostRevokes: map[int64][]int64{}, newest: 1,
+		current: map[version]int64{},
 	}
 	for _, line := range all {
 		if line.Op != nil {
@@ -111,7 +119,7 @@ func gather(all []lines.Line) *history {
 		switch {
 		case line.Op != nil && line.Op.Answer != nil:
 			show(line.Op.Revision, line.Op.Return)
-			eachKV(line.Op.Answer, func(kv *lines.KV) { h.see(kv.Mod, kv.Key, kv) })
+			h.seeAnswer(line.Op)
 		case line.Told != nil:
 			show(line.Told.Revision, line.Told.At)
 			for _, event := range line.Told.Events {
@@ -122,7 +130,7 @@ func gather(all []lines.Line) *history {
 				}
 				h.see(event.KV.Mod, event.KV.Key, kv)
 				if event.Prev != nil {
-					h.see(event.Prev.Mod, event.Prev.Key, event.Prev)
+					h.seeCurrent(event.Prev, event.KV.Mod-1)
 				}
 			}
 		}
@@ -197,6 +205,31 @@ func (h *history) add(op *lines.Op) {
 	}
 }
 
+func (h *history) seeAnswer(op *lines.Op) {
+	at := op.Revision
+	if wrote(*op.Answer) {
+		at--
+	}
+	if readsThePast(op.Request) {
+		at = 0
+	}
+	eachKV(op.Answer, func(kv *lines.KV) { h.seeCurrent(kv, at) })
+}
+
+func readsThePast(request lines.Request) bool {
+	if request.Txn != nil {
+		return slices.ContainsFunc(request.Txn.Success, readsThePast) || slices.ContainsFunc(request.Txn.Failure, readsThePast)
+	}
+	return request.Range != nil && request.Range.Revision > 0
+}
+
+// seeCurrent records a key-value that had not been replaced at a revision.
+func (h *history) seeCurrent(kv *lines.KV, revision int64) {
+	h.see(kv.Mod, kv.Key, kv)
+	seen := version{kv.Key, kv.Mod}
+	h.current[seen] = max(h.current[seen], revision)
+}
+
 func (h *history) see(revision int64, key string, kv *lines.KV) {
 	if h.maker[revision] {
 		return
@@ -211,6 +244,11 @@ func (h *history) see(revision int64, key string, kv *lines.KV) {
 func (h *history) fits(s *state) bool {
 	if count, ok := h.whole[s.revision]; ok && len(s.events) != count {
 		return false
+	}
+	for _, event := range s.events {
+		if event.Prev != nil && h.current[version{event.Prev.Key, event.Prev.Mod}] >= s.revision {
+			return false
+		}
 	}
 	for _, fact := range h.facts[s.revision] {
 		if !slices.ContainsFunc(s.events, func(event lines.Event) bool {

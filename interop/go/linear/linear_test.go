@@ -1,6 +1,7 @@
 package linear
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,28 @@ func TestAWatchOfAllKeysReportsAllEventsOfARevision(t *testing.T) {
 `
 	if wrong := check(t, revoked); len(wrong) != 0 {
 		t.Error(wrong)
+	}
+}
+
+// Each wrong guess multiplies the search until a later response contradicts it.
+func TestNoGuessChangesAKeyThatIsLaterSeenUnchanged(t *testing.T) {
+	const unseen = `{"op":{"id":1,"client":0,"call":10,"return":20,"request":{"put":{"key":"a","value":"1"}},"revision":2,"answer":{"put":{}}}}
+{"op":{"id":2,"client":1,"call":30,"return":40,"request":{"put":{"key":"a","value":"2"}}}}
+{"op":{"id":3,"client":2,"call":30,"return":40,"request":{"put":{"key":"b","value":"3"}}}}
+{"op":{"id":4,"client":0,"call":50,"return":60,"request":{"range":{"key":"a"%s}},"revision":3,"answer":{"range":{"kvs":[{"key":"a","value":"1","create":2,"mod":2,"version":1}],"count":1}}}}
+`
+	for options, guessed := range map[string]bool{``: false, `,"revision":2`: true} {
+		all, err := lines.Read(strings.NewReader(fmt.Sprintf(unseen, options)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := gather(all)
+		_, before := h.writes(h.model().Init().(*state), h.ops[0])
+		same, _ := h.lost(before, &input{op: h.ops[1]})
+		other, _ := h.lost(before, &input{op: h.ops[2]})
+		if same != guessed || !other {
+			t.Errorf("with a read of %q, a lost put of its key fits: %v, one of another key: %v", options, same, other)
+		}
 	}
 }
 
