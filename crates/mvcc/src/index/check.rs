@@ -2,7 +2,7 @@
 
 use super::inner::SepRef;
 use super::starts::Starts;
-use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Tree};
+use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Summary, Tree};
 use tenet_store::Rev;
 
 /// The number of nodes and levels of an index.
@@ -13,6 +13,8 @@ pub(crate) struct Shape {
     pub(crate) inners: usize,
     /// The overwrites that were added in place.
     pub(crate) overwrites: usize,
+    /// The new keys that were added in place.
+    pub(crate) new_keys: usize,
 }
 
 /// Checks the whole index.
@@ -22,9 +24,10 @@ pub(crate) struct Shape {
 pub(crate) fn check(tree: &Tree) -> Shape {
     let mut check = Check {
         newest: tree.newest,
+        liveness_changed: tree.root.sum.get().liveness_changed,
         ..Check::default()
     };
-    let depth = check.child(&tree.root, None, None, true);
+    let (depth, _) = check.child(&tree.root, None, None, true);
     assert_eq!(check.entries, tree.entries());
     Shape {
         depth,
@@ -36,6 +39,7 @@ pub(crate) fn check(tree: &Tree) -> Shape {
 struct Check {
     shape: Shape,
     newest: Rev,
+    liveness_changed: i64,
     entries: u64,
     /// The last entry so far.
     last: Option<(Vec<u8>, Rev)>,
@@ -48,16 +52,17 @@ impl Check {
         lower: Option<SepRef<'_>>,
         upper: Option<SepRef<'_>>,
         root: bool,
-    ) -> usize {
+    ) -> (usize, Summary) {
         let overwrites_before = self.shape.overwrites;
-        let depth = match &*child.node {
+        let (depth, sum) = match &*child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
                 assert!(root || leaf.entries.len() > 0, "an empty leaf");
                 assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
-                self.shape.overwrites += leaf.overwrites.up_to(self.newest).count();
+                self.shape.overwrites += leaf.recent.up_to(self.newest).overwrites().count();
+                self.shape.new_keys += leaf.recent.up_to(self.newest).new_keys().count();
                 self.leaf(&leaf.as_of(self.newest), lower, upper);
-                1
+                (1, leaf.summary(self.newest))
             }
             Node::Inner(inner) => {
                 self.shape.inners += 1;
@@ -67,22 +72,26 @@ impl Check {
                     "a root with one child"
                 );
                 assert_eq!(inner.seps.len() + 1, inner.children.len());
-                let mut depths = Vec::new();
+                let (mut depths, mut all) = (Vec::new(), Summary::default());
                 for (at, child) in inner.children.iter().enumerate() {
                     let lower = at.checked_sub(1).map_or(lower, |at| inner.seps.get(at));
-                    depths.push(self.child(child, lower, inner.upper(at, upper), false));
+                    let (depth, sum) = self.child(child, lower, inner.upper(at, upper), false);
+                    depths.push(depth);
+                    all.add(&sum);
                 }
                 depths.dedup();
                 assert_eq!(depths.len(), 1, "leaves at different depths");
-                depths[0] + 1
+                (depths[0] + 1, all)
             }
         };
-        assert_eq!(child.sum, child.node.summary(), "a wrong summary");
+        if child.sum.get().liveness_changed <= self.liveness_changed {
+            assert_eq!(child.sum.get(), sum, "a wrong summary");
+        }
         assert!(
             self.shape.overwrites == overwrites_before || child.overwritten.is_set(),
             "a compaction would skip overwrites"
         );
-        depth
+        (depth, sum)
     }
 
     fn leaf(&mut self, leaf: &Leaf, lower: Option<SepRef<'_>>, upper: Option<SepRef<'_>>) {
@@ -128,5 +137,9 @@ fn is_before(sep: SepRef<'_>, key: &[u8], rev: Rev) -> bool {
 
 /// The summary of the whole index, for comparison with a model.
 pub(crate) fn totals(tree: &Tree) -> (u64, u64, i64) {
-    (tree.entries(), tree.live(), tree.root.sum.liveness_changed)
+    (
+        tree.entries(),
+        tree.live(),
+        tree.root.sum.get().liveness_changed,
+    )
 }

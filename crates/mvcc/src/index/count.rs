@@ -4,6 +4,7 @@
 
 use super::inner::SepRef;
 use super::{Child, Inner, KeyRange, Leaf, Node, Tree};
+use std::cmp::Ordering;
 use tenet_store::Rev;
 
 impl Tree {
@@ -25,6 +26,9 @@ impl Tree {
             return 0;
         }
         let mut count = Count {
+            // What was created or deleted later was added in place after this tree was shared.
+            summarized: at.min(self.root.sum.get().liveness_changed),
+            visible: self.newest.min(Rev::new(at, u32::MAX)),
             at,
             to,
             settled: false,
@@ -37,6 +41,10 @@ impl Tree {
 
 struct Count<'a> {
     at: i64,
+    /// A summary holds for `at` if no key was created or deleted in its subtree after this revision.
+    summarized: i64,
+    /// The newest put in place that matters.
+    visible: Rev,
     to: Option<&'a [u8]>,
     /// Whether the last key of the previous leaf is already counted, including its entries in the
     /// next leaf.
@@ -52,8 +60,9 @@ impl Count<'_> {
                 (Some(to), Some(upper)) => upper.is_at_or_before(to, Rev::MAX),
                 (Some(_), None) => false,
             };
-        if whole && child.sum.liveness_changed <= self.at {
-            self.whole(child);
+        let sum = child.sum.get();
+        if whole && sum.liveness_changed <= self.summarized {
+            self.whole(child, sum.live);
             return;
         }
         match &*child.node {
@@ -63,8 +72,8 @@ impl Count<'_> {
     }
 
     /// Counts a subtree that lies inside the range and is the same at `at` as now.
-    fn whole(&mut self, child: &Child) {
-        self.live += child.sum.live;
+    fn whole(&mut self, child: &Child, live: u64) {
+        self.live += live;
         if !self.settled {
             // The head of this key, newer than `at`, is in the previous leaf, so the summary does
             // not count it.
@@ -108,5 +117,15 @@ impl Count<'_> {
             }
         }
         self.settled = settled;
+        for new in leaf.recent.up_to(self.visible).new_keys() {
+            let is_below = |edge| leaf.keys.with_prefix(&new.rest()).cmp_bytes(edge).is_lt();
+            // Only a key that is in the same gap as an edge of the range has to be compared.
+            let is_before_edge = |edge, number| match new.position().cmp(&number) {
+                Ordering::Equal => is_below(edge),
+                other => other.is_lt(),
+            };
+            let is_before = from.is_some_and(|from| is_before_edge(from, first));
+            self.live += u64::from(!is_before && self.to.is_none_or(|to| is_before_edge(to, end)));
+        }
     }
 }

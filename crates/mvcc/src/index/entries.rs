@@ -166,6 +166,15 @@ impl Entries {
         }
     }
 
+    /// Replaces the key numbers of all entries.
+    pub(super) fn set_keys(&mut self, numbers: impl Iterator<Item = u16>) {
+        let rows = ..self.offset(self.len());
+        let firsts = self.bytes[rows].iter_mut().step_by(self.row_bytes.into());
+        for (first, number) in firsts.zip(numbers) {
+            *first = (number as u8) << 1 | *first & 1;
+        }
+    }
+
     #[inline(always)]
     fn push(&mut self, entry: &Entry) {
         let end = self.offset(self.len());

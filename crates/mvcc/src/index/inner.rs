@@ -325,7 +325,7 @@ impl Inner {
     pub(super) fn summary(&self) -> Summary {
         let mut sum = Summary::default();
         for child in &self.children {
-            sum.add(&child.sum);
+            sum.add(&child.sum.get());
         }
         sum
     }

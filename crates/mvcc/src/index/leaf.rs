@@ -3,12 +3,12 @@
 //! A leaf holds entries in order of (key ascending, revision descending). Its [`Keys`] are
 //! stored separately, each once however many revisions it has.
 //!
-//! Its newest overwrites are not among its entries. Invariant: both together are at most
+//! Its [`Recent`] puts are not among its entries. Invariant: both together are at most
 //! [`LEAF_ENTRIES_MAX`].
 
 use super::entries::Entries;
 use super::leaf_keys::Keys;
-use super::overwrites::{Overwrite, Overwrites};
+use super::recent::{Put, Recent};
 use super::starts::Starts;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::borrow::Cow;
@@ -25,11 +25,11 @@ pub(super) struct Leaf {
     /// Whether the previous leaf ends with newer entries of the first key, so that its head is not
     /// here.
     pub(super) continues: bool,
-    pub(super) overwrites: Overwrites,
+    pub(super) recent: Recent,
 }
 
 impl Clone for Leaf {
-    /// Copies the leaf for the writer, with all overwrites among its entries.
+    /// Copies the leaf for the writer, with all recent puts among its entries.
     fn clone(&self) -> Self {
         self.merged(Rev::MAX)
     }
@@ -67,54 +67,88 @@ impl Leaf {
             starts: Starts::of(entries.keys()),
             entries,
             continues,
-            overwrites: Overwrites::default(),
+            recent: Recent::default(),
         }
     }
 
-    /// The number of entries and overwrites, for the writer.
+    /// The number of entries and recent puts, for the writer.
     pub(super) fn len(&self) -> usize {
-        self.entries.len() + self.overwrites.count()
+        self.entries.len() + self.recent.all().count()
     }
 
-    /// The leaf with its overwrites up to revision `newest` among its entries.
+    /// The leaf with its recent puts up to revision `newest` among its entries.
     #[inline]
     pub(super) fn as_of(&self, newest: Rev) -> Cow<'_, Leaf> {
-        match self.overwrites.up_to(newest).next() {
+        match self.recent.up_to(newest).next() {
             None => Cow::Borrowed(self),
             Some(_) => Cow::Owned(self.merged(newest)),
         }
     }
 
-    /// Moves the overwrites among the entries.
-    pub(super) fn merge_overwrites(&mut self) {
-        if self.overwrites.count() > 0 {
-            *self = self.merged(Rev::MAX);
+    /// Moves the recent puts among the entries.
+    pub(super) fn merge_recent(&mut self) {
+        if let Cow::Owned(merged) = self.as_of(Rev::MAX) {
+            *self = merged;
         }
     }
 
-    /// A copy with the overwrites up to revision `newest` among its entries, and with space for one
+    /// A copy with the recent puts up to revision `newest` among its entries, and with space for one
     /// more, since a leaf is often copied to be written.
     fn merged(&self, newest: Rev) -> Leaf {
-        let mut later = Vec::from_iter(self.overwrites.up_to(newest));
+        let (keys, mut added) = self.with_new_keys(newest);
+        self.add_overwrites(newest, &mut added);
+        // The sort is stable, so a new key stays before the overwrites of the key behind it.
+        added.sort_by_key(|(at, _)| *at);
+        let mut starts = self.starts;
+        for (at, entry) in added.iter().rev() {
+            starts.insert(*at, entry.create == entry.main && entry.version == 1);
+        }
+        let mut entries = self.entries.with(&added);
+        if keys.len() > self.keys.len() {
+            entries.set_keys(starts.keys());
+        }
+        Leaf {
+            keys,
+            starts,
+            entries,
+            continues: self.continues,
+            recent: Recent::default(),
+        }
+    }
+
+    /// The keys with the new ones up to revision `newest`, and their entries in order, each with its position.
+    fn with_new_keys(&self, newest: Rev) -> (Keys, Vec<(usize, Entry)>) {
+        let new = self.recent.up_to(newest).new_keys();
+        let new = Vec::from_iter(new.map(|key| (key.position(), key.rest(), key.rev)));
+        if new.is_empty() {
+            return (self.keys.clone(), Vec::new());
+        }
+        let mut sorted = Vec::from_iter(new.iter().map(|(at, rest, rev)| (*at, &rest[..], *rev)));
+        sorted.sort_unstable();
+        let rests = Vec::from_iter(sorted.iter().map(|(at, rest, _)| (*at, *rest)));
+        let entries = sorted.iter();
+        let entries = entries.map(|(at, _, rev)| (self.start_of(*at), Entry::first(*rev)));
+        (self.keys.with_rests(&rests), entries.collect())
+    }
+
+    /// Appends the entries of the overwrites up to revision `newest` in order, each with its position.
+    fn add_overwrites(&self, newest: Rev, added: &mut Vec<(usize, Entry)>) {
+        let mut later = Vec::from_iter(self.recent.up_to(newest).overwrites());
         later.sort_unstable_by_key(|one| (one.key, std::cmp::Reverse(one.rev)));
-        let mut added = Vec::with_capacity(later.len());
+        added.reserve(later.len());
         for of_key in later.chunk_by(|one, next| one.key == next.key) {
             let start = self.start_of(of_key[0].key.into());
             let head = self.entries.at(start);
             let numbered = of_key.iter().zip((1..=of_key.len()).rev());
             added.extend(numbered.map(|(one, nth)| (start, head.overwritten(one.rev, nth))));
         }
-        let mut starts = self.starts;
-        for (at, _) in added.iter().rev() {
-            starts.insert(*at, false);
-        }
-        Leaf {
-            keys: self.keys.clone(),
-            starts,
-            entries: self.entries.with(&added),
-            continues: self.continues,
-            overwrites: Overwrites::default(),
-        }
+    }
+
+    /// The entry of `key`, if it was added in place before key number `above`, up to revision `visible`.
+    pub(super) fn find_new_key(&self, above: usize, key: &[u8], visible: Rev) -> Option<Entry> {
+        let mut new = self.recent.up_to(visible).new_keys();
+        new.find(|new| new.position() == above && self.keys.rest_of(key) == Some(&new.rest()))
+            .map(|new| Entry::first(new.rev))
     }
 
     /// The newest entry of key number `key` up to revision `wanted`. Only overwrites up to revision
@@ -130,7 +164,7 @@ impl Leaf {
     /// What the first entry of a key has become by its overwrites up to revision `visible`.
     #[inline]
     pub(super) fn with_overwrites(&self, head: Entry, visible: Rev) -> Entry {
-        let later = self.overwrites.up_to(visible);
+        let later = self.recent.up_to(visible).overwrites();
         let last = later.filter(|one| one.key == head.key).zip(1..).last();
         last.map_or(head, |(one, nth)| head.overwritten(one.rev, nth))
     }
@@ -151,15 +185,29 @@ impl Leaf {
     /// there is no space. The leaf must have the head of the key.
     pub(super) fn overwrite(&self, key: usize, rev: Rev) -> Option<Entry> {
         let head = self.entries.at(self.start_of(key));
-        let (mut all, mut own) = (0, 0);
-        for one in self.overwrites.up_to(Rev::MAX) {
-            all += 1;
-            own += usize::from(one.key == head.key);
+        let (mut puts, mut len, mut own) = (self.recent.all(), self.entries.len(), 0);
+        for put in &mut puts {
+            len += 1;
+            own += usize::from(matches!(put, Put::Overwrite(one) if one.key == head.key));
         }
-        let is_added = !head.tombstone
-            && self.entries.len() + all < LEAF_ENTRIES_MAX
-            && self.overwrites.set(all, Overwrite { rev, key: head.key });
-        is_added.then(|| head.overwritten(rev, own + 1))
+        if head.tombstone || len >= LEAF_ENTRIES_MAX {
+            return None;
+        }
+        puts.add_overwrite(rev, head.key)?;
+        Some(head.overwritten(rev, own + 1))
+    }
+
+    /// Writes `key`, which belongs before key number `above`, in place, and returns its entry. `None` if it
+    /// was added in place before, lacks the prefix of the others, or there is no space.
+    pub(super) fn add_key(&self, above: usize, key: &[u8], rev: Rev) -> Option<Entry> {
+        let rest = self.keys.rest_of(key)?;
+        let mut puts = self.recent.all();
+        let len = self.entries.len() + puts.by_ref().count();
+        if len >= LEAF_ENTRIES_MAX || self.find_new_key(above, key, Rev::MAX).is_some() {
+            return None;
+        }
+        puts.add_new_key(rev, above, rest)?;
+        Some(Entry::first(rev))
     }
 
     pub(super) fn key_of(&self, at: usize) -> KeyRef<'_> {
@@ -251,7 +299,7 @@ impl Leaf {
     pub(super) fn join(&self, next: &Leaf) -> Leaf {
         let (own, next) = (self.as_of(Rev::MAX), next.as_of(Rev::MAX));
         let shared = usize::from(next.continues);
-        let mut keys: Vec<KeyRef<'_>> = (0..self.keys.len()).map(|at| self.keys.get(at)).collect();
+        let mut keys: Vec<KeyRef<'_>> = (0..own.keys.len()).map(|at| own.keys.get(at)).collect();
         let base = (keys.len() - shared) as u16;
         keys.extend((shared..next.keys.len()).map(|at| next.keys.get(at)));
         let mut entries = Vec::from_iter(own.entries.iter());
@@ -266,7 +314,12 @@ impl Leaf {
         self.entries.heap_bytes() + self.keys.heap_bytes()
     }
 
-    pub(super) fn summary(&self) -> Summary {
-        Summary::of(self.entries.iter(), self.continues)
+    /// The summary with the new keys up to revision `newest`.
+    pub(super) fn summary(&self, newest: Rev) -> Summary {
+        let mut sum = Summary::of(self.entries.iter(), self.continues);
+        for new in self.recent.up_to(newest).new_keys() {
+            sum.add_entry(&Entry::first(new.rev), true);
+        }
+        sum
     }
 }

@@ -71,25 +71,47 @@ impl Keys {
 
     /// A copy with `key`, which is not present, at position `at`.
     pub(super) fn with(&self, at: usize, key: &[u8]) -> Keys {
-        let Some(rest) = key.strip_prefix(self.prefix()).filter(|_| self.count > 0) else {
+        let Some(rest) = self.rest_of(key) else {
             return Keys::build(self.len() + 1, |number| match number.cmp(&at) {
                 Ordering::Less => self.get(number),
                 Ordering::Equal => KeyRef::of(key),
                 Ordering::Greater => self.get(number - 1),
             });
         };
+        self.with_rests(&[(at, rest)])
+    }
+
+    /// A copy with more keys that have the prefix, each before the one at its position. They must ascend.
+    #[inline]
+    pub(super) fn with_rests(&self, added: &[(usize, &[u8])]) -> Keys {
         let old = self.borders();
-        let (before, after) = self.block[..self.byte_len()].split_at(position(old[at]));
-        let len = self.byte_len() + rest.len();
-        Keys::filled(len, self.len() + 1, |mut bytes, borders| {
-            bytes.put_slice(before);
-            bytes.put_slice(rest);
-            bytes.put_slice(after);
-            borders[..=at].copy_from_slice(&old[..=at]);
-            for (moved, old) in borders[at + 1..].iter_mut().zip(&old[at..]) {
-                *moved = border(position(*old) + rest.len());
+        let len = self.byte_len() + added.iter().map(|(_, rest)| rest.len()).sum::<usize>();
+        Keys::filled(len, self.len() + added.len(), |mut bytes, borders| {
+            bytes.put_slice(self.prefix());
+            let (mut from, mut shift) = (0, 0);
+            let end = std::iter::once((self.len(), &[][..]));
+            for (before, (to, rest)) in added.iter().copied().chain(end).enumerate() {
+                bytes.put_slice(&self.block[position(old[from])..position(old[to])]);
+                bytes.put_slice(rest);
+                for (moved, old) in borders[from + before..].iter_mut().zip(&old[from..=to]) {
+                    *moved = border(position(*old) + shift);
+                }
+                (from, shift) = (to, shift + rest.len());
             }
         })
+    }
+
+    /// `key` without the prefix, if there are keys and it has their prefix.
+    #[inline]
+    pub(super) fn rest_of<'a>(&self, key: &'a [u8]) -> Option<&'a [u8]> {
+        key.strip_prefix(self.prefix()).filter(|_| self.count > 0)
+    }
+
+    /// The key with this rest.
+    #[inline]
+    pub(super) fn with_prefix<'a>(&'a self, rest: &'a [u8]) -> KeyRef<'a> {
+        let prefix = self.prefix();
+        KeyRef { prefix, rest }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -142,16 +164,20 @@ impl Keys {
 
     #[inline]
     pub(super) fn get(&self, at: usize) -> KeyRef<'_> {
-        KeyRef {
-            prefix: self.prefix(),
-            rest: self.rest(at),
-        }
+        self.with_prefix(self.rest(at))
     }
 
     /// Whether there is a key number `at`, and it is `key`.
     #[inline]
     pub(super) fn has_at(&self, at: usize, key: &[u8]) -> bool {
         at < self.len() && key.strip_prefix(self.prefix()) == Some(self.rest(at))
+    }
+
+    /// Whether `key` is between key number `at` and the one before it, and so belongs to this leaf.
+    #[inline]
+    pub(super) fn has_gap_at(&self, at: usize, key: &[u8]) -> bool {
+        let is_between = |rest| self.rest(at - 1) < rest && rest < self.rest(at);
+        (1..self.len()).contains(&at) && self.rest_of(key).is_some_and(is_between)
     }
 
     /// The first and the last byte of the block.
@@ -235,6 +261,9 @@ mod tests {
                 assert_eq!(keys.find(&key), found, "{key:?} in {list:?}");
                 let at = found.unwrap_or_else(|above| above);
                 assert_eq!(keys.has_at(at, &key), found.is_ok());
+                let is_gap = |gap: &usize| keys.has_gap_at(*gap, &key);
+                let inside = found.err().filter(|at| (1..list.len()).contains(at));
+                assert!((0..list.len() + 2).filter(is_gap).eq(inside));
                 if found.is_err() {
                     keys = keys.with(at, &key);
                     list.insert(at, key);

@@ -2,7 +2,7 @@
 //!
 //! A path-copying B+tree over (key ascending, revision descending), with one entry per revision of
 //! a key. [`Tree::share`] costs nothing and what it returns never changes, so readers never wait. The
-//! writer adds most overwrites in place, where readers ignore them ([`overwrites`]). For any other
+//! writer adds most puts in place, where readers ignore them ([`recent`]). For any other
 //! write it copies each node that it touches once, and then edits it until the tree is shared again.
 //!
 //! Every parent knows three things of each subtree: the number of entries, the number of live keys,
@@ -13,8 +13,9 @@
 //! Invariants (all verified by the `check` module in tests): entries are strictly ordered; the
 //! older entries of a key are removed before its newer ones, so a leaf that continues the history
 //! of a key always follows one that ends with it; the head of a key is in the leaf where its next
-//! entry will go. Summaries do not count overwrites that were added in place. In the writer's tree,
-//! each subtree with some is flagged, so that a compaction finds them.
+//! entry will go. Summaries count the new keys that were added in place, also those that a reader's
+//! tree does not have ([`summary`]), but not such overwrites. In the writer's tree, each subtree with
+//! these is flagged, so that a compaction finds them.
 //!
 //! The index knows no values, only revisions.
 
@@ -27,11 +28,12 @@ mod inner;
 mod key;
 mod leaf;
 mod leaf_keys;
-mod overwrites;
 mod prefetch;
 mod prune;
+mod recent;
 mod starts;
 mod stats;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod visit;
@@ -40,13 +42,13 @@ pub(crate) use build::Builder;
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
-use overwrites::Flag;
 pub use prefetch::PREFETCH_KEYS_MAX;
 pub(crate) use prefetch::{Path, Paths};
 pub(crate) use prune::PruneAt;
 pub use stats::IndexStats;
 use std::ops::Deref;
 use std::sync::Arc;
+use summary::{Flag, SharedSummary, Summary};
 use tenet_store::Rev;
 pub(crate) use visit::{Leaves, Position};
 
@@ -90,6 +92,11 @@ impl Entry {
         }
     }
 
+    /// The entry that creates a key.
+    const fn first(rev: Rev) -> Self {
+        Entry::new(rev, rev.main, 1, false)
+    }
+
     pub(crate) const fn rev(&self) -> Rev {
         Rev::new(self.main, self.sub)
     }
@@ -105,46 +112,6 @@ impl Entry {
     }
 }
 
-/// What a parent knows of a subtree.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Summary {
-    /// The number of entries, without the overwrites that were added in place.
-    entries: u64,
-    /// The number of live keys whose head is in the subtree.
-    live: u64,
-    /// The newest revision at which a key was created or deleted, according to the entries here.
-    liveness_changed: i64,
-}
-
-impl Summary {
-    /// That of a leaf. `continues` says that the head of its first key is in another one.
-    #[inline]
-    fn of(entries: impl Iterator<Item = Entry>, continues: bool) -> Summary {
-        let (mut sum, mut last) = (Summary::default(), continues.then_some(0));
-        for entry in entries {
-            sum.add_entry(&entry, last.replace(entry.key) != Some(entry.key));
-        }
-        sum
-    }
-
-    fn add_entry(&mut self, entry: &Entry, head: bool) {
-        self.entries += 1;
-        self.live += u64::from(head && !entry.tombstone);
-        let liveness_changed = if entry.tombstone {
-            entry.main
-        } else {
-            entry.create
-        };
-        self.liveness_changed = self.liveness_changed.max(liveness_changed);
-    }
-
-    fn add(&mut self, other: &Summary) {
-        self.entries += other.entries;
-        self.live += other.live;
-        self.liveness_changed = self.liveness_changed.max(other.liveness_changed);
-    }
-}
-
 #[derive(Clone, Debug)]
 enum Node {
     Leaf(Leaf),
@@ -154,14 +121,14 @@ enum Node {
 impl Node {
     fn summary(&self) -> Summary {
         match self {
-            Node::Leaf(leaf) => leaf.summary(),
+            Node::Leaf(leaf) => leaf.summary(Rev::MAX),
             Node::Inner(inner) => inner.summary(),
         }
     }
 
     fn is_overwritten(&self) -> bool {
         match self {
-            Node::Leaf(leaf) => leaf.overwrites.count() > 0,
+            Node::Leaf(leaf) => leaf.recent.all().overwrites().next().is_some(),
             Node::Inner(inner) => inner.children.iter().any(|one| one.overwritten.is_set()),
         }
     }
@@ -171,7 +138,7 @@ impl Node {
 #[derive(Clone, Debug)]
 struct Child {
     node: Arc<Node>,
-    sum: Summary,
+    sum: SharedSummary,
     /// Whether overwrites were added in place. It may stay set after they have become entries.
     overwritten: Flag,
 }
@@ -183,7 +150,7 @@ impl Child {
 
     fn with_summary(sum: Summary, node: Node) -> Self {
         Child {
-            sum,
+            sum: SharedSummary::new(sum),
             overwritten: Flag::new(node.is_overwritten()),
             node: Arc::new(node),
         }
@@ -191,25 +158,14 @@ impl Child {
 
     /// Updates what the parent knows, after the node or one of its children was split.
     fn summarize(&mut self) {
-        self.sum = self.node.summary();
+        self.sum = SharedSummary::new(self.node.summary());
         self.overwritten = Flag::new(self.node.is_overwritten());
     }
 
     /// Whether it has an entry or an overwrite that is not the head of a live key, for the writer.
     fn has_superseded(&self) -> bool {
-        self.sum.entries != self.sum.live || self.overwritten.is_set()
-    }
-
-    /// This subtree and those below it that `turn` picks, down to a leaf or a child that is missing.
-    #[inline]
-    fn descend(
-        &self,
-        mut turn: impl FnMut(&Inner) -> usize + Clone,
-    ) -> impl Iterator<Item = &Child> + Clone {
-        std::iter::successors(Some(self), move |child| match &*child.node {
-            Node::Leaf(_) => None,
-            Node::Inner(inner) => inner.children.get(turn(inner)),
-        })
+        let sum = self.sum.get();
+        sum.entries != sum.live || self.overwritten.is_set()
     }
 }
 
@@ -217,7 +173,7 @@ impl Child {
 #[derive(Debug)]
 pub(crate) struct Tree {
     root: Child,
-    /// The revision of the last write. Later overwrites in its leaves are not part of this tree.
+    /// The revision of the last write. Later puts in its leaves are not part of this tree.
     newest: Rev,
     entries: u64,
 }
@@ -257,14 +213,14 @@ impl Tree {
     fn of(root: Child) -> Tree {
         Tree {
             newest: Rev::MIN,
-            entries: root.sum.entries,
+            entries: root.sum.get().entries,
             root,
         }
     }
 
     /// The number of live keys.
     pub(crate) fn live(&self) -> u64 {
-        self.root.sum.live
+        self.root.sum.get().live
     }
 
     /// The number of entries.
@@ -306,7 +262,10 @@ impl Tree {
                 Some(entry) => return Some(entry),
                 None => number + 1,
             },
-            Err(above) => above,
+            Err(above) => match leaf.find_new_key(above, key, visible) {
+                Some(entry) => return Some(entry),
+                None => above,
+            },
         };
         let leaf = match next.filter(|_| end == leaf.keys.len())? {
             Node::Leaf(leaf) => leaf,
@@ -324,27 +283,34 @@ impl Tree {
     /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
     /// `guess` saves a search if it is right.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Entry {
-        if let Some(entry) = self.overwrite(key, rev, guess) {
+        if let Some(entry) = self.put_in_place(key, rev, guess) {
             (self.newest, self.entries) = (rev, self.entries + 1);
             return entry;
         }
         self.write(key, rev, |head| match head {
             Some(head) if !head.tombstone => Entry::new(rev, head.create, head.version + 1, false),
-            _ => Entry::new(rev, rev.main, 1, false),
+            _ => Entry::first(rev),
         })
     }
 
-    /// Writes a live key in place. `None` is always safe: its leaf is copied then.
-    fn overwrite(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
-        if let Some(path) = guess {
-            let number = path.key?.into();
-            let check = |leaf: &Leaf| leaf.has_head(number, key).then_some(number);
-            if let Some(entry) = overwrite(path.follow(&self.root), check, rev) {
-                return Some(entry);
-            }
+    /// Adds a put to its leaf, and updates the path to it. `None` is always safe: the leaf is copied then.
+    fn put_in_place(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
+        let guessed = guess.and_then(|path| path.confirmed(&self.root, key));
+        let (path, end) = guessed.or_else(|| Path::to(&self.root, key))?;
+        let Node::Leaf(leaf) = &*end.node else {
+            return None;
+        };
+        let subtrees = path.follow(&self.root);
+        match path.place() {
+            Ok(number) => leaf.overwrite(number, rev).inspect(|_| {
+                if !end.overwritten.is_set() {
+                    subtrees.for_each(|child| child.overwritten.set());
+                }
+            }),
+            Err(above) => leaf.add_key(above, key, rev).inspect(|entry| {
+                subtrees.for_each(|child| child.sum.update(|sum| sum.add_entry(entry, true)));
+            }),
         }
-        let path = self.root.descend(|inner| inner.child_of_head(key));
-        overwrite(path, |leaf| leaf.keys.find(key).ok(), rev)
     }
 
     /// Writes a tombstone for `key`, which must be alive.
@@ -375,30 +341,11 @@ impl Tree {
     }
 }
 
-/// Adds an overwrite to the leaf at the end of a path, and flags the path. `find` returns the number of the
-/// key if the leaf has its head.
-#[inline]
-fn overwrite<'a>(
-    path: impl Iterator<Item = &'a Child> + Clone,
-    find: impl FnOnce(&Leaf) -> Option<usize>,
-    rev: Rev,
-) -> Option<Entry> {
-    let last = path.clone().last()?;
-    let Node::Leaf(leaf) = &*last.node else {
-        return None;
-    };
-    let entry = leaf.overwrite(find(leaf)?, rev)?;
-    if !last.overwritten.is_set() {
-        path.for_each(|child| child.overwritten.set());
-    }
-    Some(entry)
-}
-
 /// Inserts a new head of `key` into the subtree.
 fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Entry) -> Written {
     match Arc::make_mut(&mut child.node) {
         Node::Leaf(leaf) => {
-            leaf.merge_overwrites();
+            leaf.merge_recent();
             let (mut entry, mut was_live) = (None, false);
             leaf.insert(key, |head| {
                 was_live = head.is_some_and(|head| !head.tombstone);
@@ -413,20 +360,24 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
                 child.summarize();
                 return Written { entry, split };
             }
-            child.sum.live -= u64::from(was_live);
-            child.sum.add_entry(&entry, true);
-            child.sum.entries = leaf.entries.len() as u64;
+            child.sum.update(|sum| {
+                sum.live -= u64::from(was_live);
+                sum.add_entry(&entry, true);
+                sum.entries = leaf.entries.len() as u64;
+            });
             Written { entry, split: None }
         }
         Node::Inner(inner) => {
             let at = inner.child_of_head(key);
-            let before = inner.children[at].sum;
+            let before = inner.children[at].sum.get();
             let Written { entry, split } = write(&mut inner.children[at], key, make);
             let Some((sep, right)) = split else {
-                let after = inner.children[at].sum;
-                child.sum.entries += after.entries - before.entries;
-                child.sum.live = child.sum.live + after.live - before.live;
-                child.sum.liveness_changed = child.sum.liveness_changed.max(after.liveness_changed);
+                let after = inner.children[at].sum.get();
+                child.sum.update(|sum| {
+                    sum.entries += after.entries - before.entries;
+                    sum.live = sum.live + after.live - before.live;
+                    sum.liveness_changed = sum.liveness_changed.max(after.liveness_changed);
+                });
                 return Written { entry, split: None };
             };
             inner.insert(at, &sep, right);

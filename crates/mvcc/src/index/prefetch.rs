@@ -20,24 +20,79 @@ const ENTRIES_MIN: u64 = if cfg!(test) { 1 } else { 20_000 };
 /// Bits of a path for each inner node.
 const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
 
-/// Where the head of a key was.
+/// Where the head of a key was, or would have been.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Path {
     /// The child that is taken on each level, that of the root in the lowest bits.
     turns: u64,
-    /// The number of the key in its leaf; `None` if the key was not found.
-    pub(super) key: Option<u16>,
+    /// The number of the first key of the leaf that is not below the key.
+    number: u16,
+    is_found: bool,
 }
 
 impl Path {
+    /// Searches the path to `key` and its last subtree. `None` if a path cannot be that long.
+    #[inline]
+    pub(super) fn to<'a>(root: &'a Child, key: &[u8]) -> Option<(Path, &'a Child)> {
+        let (mut path, mut child) = (Path::default(), root);
+        for level in 0..u64::BITS / TURN_BITS {
+            match &*child.node {
+                Node::Inner(inner) => {
+                    let turn = inner.child_of_head(key);
+                    path.turns |= (turn as u64) << (level * TURN_BITS);
+                    child = &inner.children[turn];
+                }
+                Node::Leaf(leaf) => {
+                    path.set_place(leaf.keys.find(key));
+                    return Some((path, child));
+                }
+            }
+        }
+        None
+    }
+
+    /// This path and its last subtree, if it certainly leads to `key`.
+    #[inline]
+    pub(super) fn confirmed<'a>(self, root: &'a Child, key: &[u8]) -> Option<(Path, &'a Child)> {
+        let end = self.follow(root).last()?;
+        let Node::Leaf(leaf) = &*end.node else {
+            return None;
+        };
+        let is_right = match self.place() {
+            Ok(number) => leaf.has_head(number, key),
+            Err(above) => leaf.keys.has_gap_at(above, key),
+        };
+        is_right.then_some((self, end))
+    }
+
     /// The subtrees on it, from the root on, as far as the tree has them.
     #[inline]
-    pub(super) fn follow(mut self, root: &Child) -> impl Iterator<Item = &Child> + Clone {
-        root.descend(move |_| {
+    pub(super) fn follow(mut self, root: &Child) -> impl Iterator<Item = &Child> {
+        std::iter::successors(Some(root), move |child| {
+            let Node::Inner(inner) = &*child.node else {
+                return None;
+            };
             let turn = self.turns as usize % (1 << TURN_BITS);
             self.turns >>= TURN_BITS;
-            turn
+            inner.children.get(turn)
         })
+    }
+
+    /// The number of the key in its leaf, or as an error that of the first key above it.
+    #[inline]
+    pub(super) fn place(self) -> Result<usize, usize> {
+        let number = self.number.into();
+        if self.is_found {
+            Ok(number)
+        } else {
+            Err(number)
+        }
+    }
+
+    #[inline]
+    fn set_place(&mut self, place: Result<usize, usize>) {
+        self.number = place.unwrap_or_else(|above| above) as u16;
+        self.is_found = place.is_ok();
     }
 }
 
@@ -112,7 +167,7 @@ fn load_nodes(children: &[&Child]) {
     });
     load(children, |child| match &*child.node {
         Node::Inner(inner) => inner.children.len() ^ inner.seps.load_heads(),
-        Node::Leaf(leaf) => leaf.keys.len() ^ leaf.entries.len() ^ leaf.overwrites.load(),
+        Node::Leaf(leaf) => leaf.keys.len() ^ leaf.entries.len() ^ leaf.recent.load(),
     });
 }
 
@@ -126,10 +181,8 @@ fn load_heads(children: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
     load_edges(leaves.clone().map(|leaf| leaf.keys.edges()));
     black_box(leaves.clone().fold(0, |sum, leaf| sum ^ leaf.keys.load()));
     load_edges(leaves.zip(keys).zip(paths).map(|((leaf, key), path)| {
-        let found = leaf.keys.find(key);
-        path.key = found.ok().map(|number| number as u16);
-        let number = found.unwrap_or_else(|above| above);
-        leaf.entries.edges(leaf.start_of(number))
+        path.set_place(leaf.keys.find(key));
+        leaf.entries.edges(leaf.start_of(path.number.into()))
     }));
 }
 

@@ -22,6 +22,14 @@ impl Starts {
         Starts(bits)
     }
 
+    /// The key number of each entry, and of the positions behind them.
+    pub(super) fn keys(self) -> impl Iterator<Item = u16> {
+        (0..u64::BITS).scan(0, move |starts, at| {
+            *starts += (self.0 >> at & 1) as u16;
+            Some(*starts - 1)
+        })
+    }
+
     /// Notes a new first entry of a key at position `at`.
     pub(super) fn insert(&mut self, at: usize, is_new_key: bool) {
         let bit = 1u64.unbounded_shl(at as u32);
@@ -66,6 +74,7 @@ mod tests {
                 entries.insert(at, key);
                 starts.insert(at, is_new_key);
                 assert_eq!(starts, Starts::of(entries.iter().copied()));
+                assert!(starts.keys().take(entries.len()).eq(entries.clone()));
                 for key in 0..keys {
                     let first = entries.partition_point(|its_key| *its_key < key);
                     assert_eq!(starts.of_key(key.into()), first);

@@ -3,7 +3,7 @@
 use super::check::{Shape, check, totals};
 use super::{
     Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path, Position,
-    PruneAt, Tree, filled,
+    PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -273,6 +273,7 @@ fn random_histories_agree_with_the_map() {
     }
     let shape = run(100, 2_000, 5, 2);
     assert!(shape.depth >= 4, "{shape:?}");
+    assert!(shape.overwrites > 0 && shape.new_keys > 0, "{shape:?}");
 }
 
 #[test]
@@ -304,6 +305,75 @@ fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
         let head = |tree: &Tree| tree.head(b"key").map(|head| (head.main, head.version));
         assert_eq!((head(&tree), head(&earlier)), expected);
     }
+}
+
+/// Most keys are written once, so leaves have several new ones in place, and pinned trees share them.
+#[test]
+fn histories_of_new_keys_agree_with_the_map() {
+    for seed in 0..6 {
+        let (mut rng, mut twin) = (SplitMix64::new(seed), Twin::new());
+        let mut pinned = twin.pinned();
+        for step in 0..600 {
+            twin.main += 1;
+            let mut key = random_key(&mut rng);
+            if rng.below(5) > 0 {
+                key.extend((0..rng.below(12)).map(|_| b"\x00a\xff"[rng.below(3) as usize]));
+            }
+            twin.write(&key, Rev::new(twin.main, 0), rng.below(10) == 0);
+            if step % 40 == 39 {
+                std::mem::replace(&mut pinned, twin.pinned()).compare(&mut rng);
+            }
+            if step % 250 == 249 {
+                compact(&mut twin, &mut rng);
+            }
+        }
+        assert!(twin.compare(&mut rng).new_keys > 10);
+    }
+}
+
+#[test]
+fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
+    let mut builder = Builder::default();
+    for number in 0..100 {
+        let key = format!("{number:03}");
+        builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
+    }
+    let mut tree = builder.finish();
+    let earlier = tree.share();
+    tree.put(b"050+", Rev::new(3, 0), None);
+    assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+    assert_eq!((check(&tree).new_keys, check(&earlier).new_keys), (1, 0));
+    let seen = |tree: &Tree| {
+        let count = tree.count(KeyRange::From(b"001", Some(b"099")), i64::MAX);
+        (tree.head(b"050+").is_some(), tree.live(), count)
+    };
+    assert_eq!(
+        (seen(&tree), seen(&earlier)),
+        ((true, 101, 99), (false, 100, 98))
+    );
+}
+
+#[test]
+fn a_reader_finds_the_same_keys_while_the_writer_adds_others() {
+    let (send, trees) = std::sync::mpsc::sync_channel::<SharedTree>(0);
+    std::thread::scope(|threads| {
+        threads.spawn(move || {
+            let (mut rng, mut tree) = (SplitMix64::new(1), Tree::default());
+            for main in 2..10_000 {
+                let key = rng.below(u64::MAX).to_be_bytes();
+                tree.put(&key, Rev::new(main, 0), None);
+                if main % 50 == 0 {
+                    send.send(tree.share()).unwrap();
+                }
+            }
+        });
+        for tree in trees {
+            // The summary of the root is a copy, so the range begins behind the first possible key.
+            let range = KeyRange::From(&[0], None);
+            (0..50).for_each(|_| assert_eq!(tree.count(range, i64::MAX), tree.live()));
+            assert_eq!(check(&tree).overwrites, 0);
+        }
+    });
 }
 
 #[test]

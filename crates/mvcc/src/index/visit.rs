@@ -167,7 +167,7 @@ enum Stop<B> {
 
 struct Walk<'a, F> {
     at: i64,
-    /// The newest overwrite that matters.
+    /// The newest put in place that matters.
     visible: Rev,
     /// The start of the range; `None` once the iteration is inside it.
     from: Option<&'a [u8]>,
@@ -181,7 +181,10 @@ struct Walk<'a, F> {
 impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     fn node(&mut self, node: &Node, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
         match node {
-            Node::Leaf(leaf) => self.leaf(leaf),
+            Node::Leaf(leaf) => match leaf.recent.up_to(self.visible).new_keys().next() {
+                None => self.leaf(leaf),
+                Some(_) => self.leaf(&leaf.as_of(self.visible)),
+            },
             Node::Inner(inner) => self.inner(inner, upper),
         }
     }
@@ -226,7 +229,7 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
         };
         let entries = &leaf.entries;
         // A bit for each key, which fits as in `Starts`.
-        let overwritten = leaf.overwrites.up_to(self.visible);
+        let overwritten = leaf.recent.up_to(self.visible).overwrites();
         let overwritten = overwritten.fold(0u64, |keys, one| keys | 1 << one.key);
         let mut pos = leaf.start_of(first);
         for key in first..end {
