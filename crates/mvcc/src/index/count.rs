@@ -3,8 +3,8 @@
 //! An overwrite changes no count, so those that were added in place are not looked at.
 
 use super::inner::SepRef;
+use super::span::Span;
 use super::{Child, Inner, KeyRange, Leaf, Node, Tree};
-use std::cmp::Ordering;
 use tenet_store::Rev;
 
 impl Tree {
@@ -101,9 +101,8 @@ impl Count<'_> {
     }
 
     fn leaf(&mut self, leaf: &Leaf, from: Option<&[u8]>) {
-        let find = |key: &[u8]| leaf.keys.find(key).unwrap_or_else(|above| above);
-        let first = from.map_or(0, find);
-        let end = self.to.map_or(leaf.keys.len(), find);
+        let span @ Span { first, end, .. } = Span::new(leaf, from, self.to);
+        self.live += span.new_keys(self.visible).count() as u64;
         let mut settled = first == 0 && leaf.continues && self.settled;
         let mut key = first;
         for entry in leaf.entries.range(leaf.start_of(first)..leaf.start_of(end)) {
@@ -117,15 +116,5 @@ impl Count<'_> {
             }
         }
         self.settled = settled;
-        for new in leaf.recent.up_to(self.visible).new_keys() {
-            let is_below = |edge| leaf.keys.with_prefix(&new.rest()).cmp_bytes(edge).is_lt();
-            // Only a key that is in the same gap as an edge of the range has to be compared.
-            let is_before_edge = |edge, number| match new.position().cmp(&number) {
-                Ordering::Equal => is_below(edge),
-                other => other.is_lt(),
-            };
-            let is_before = from.is_some_and(|from| is_before_edge(from, first));
-            self.live += u64::from(!is_before && self.to.is_none_or(|to| is_before_edge(to, end)));
-        }
     }
 }

@@ -31,6 +31,7 @@ mod leaf_keys;
 mod prefetch;
 mod prune;
 mod recent;
+mod span;
 mod starts;
 mod stats;
 mod summary;

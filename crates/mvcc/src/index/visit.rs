@@ -1,8 +1,9 @@
 //! Iterates over the index in order.
 
 use super::inner::SepRef;
+use super::span::Span;
 use super::{Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use tenet_store::Rev;
 
@@ -181,10 +182,7 @@ struct Walk<'a, F> {
 impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     fn node(&mut self, node: &Node, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
         match node {
-            Node::Leaf(leaf) => match leaf.recent.up_to(self.visible).new_keys().next() {
-                None => self.leaf(leaf),
-                Some(_) => self.leaf(&leaf.as_of(self.visible)),
-            },
+            Node::Leaf(leaf) => self.leaf(leaf),
             Node::Inner(inner) => self.inner(inner, upper),
         }
     }
@@ -219,20 +217,31 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     }
 
     fn leaf(&mut self, leaf: &Leaf) -> ControlFlow<Stop<B>> {
-        let first = match self.from.take() {
-            Some(from) => leaf.keys.find(from).unwrap_or_else(|above| above),
-            None => 0,
-        };
-        let end = match self.to {
-            Some(to) => leaf.keys.find(to).unwrap_or_else(|above| above),
-            None => leaf.keys.len(),
-        };
+        let span = Span::new(leaf, self.from.take(), self.to);
+        let new = span.new_keys(self.visible);
+        let mut new = Vec::from_iter(new.map(|new| (new.position(), new.rest(), new.rev)));
+        new.sort_unstable_by(|one, other| (one.0, &*one.1).cmp(&(other.0, &*other.1)));
+        let mut next = span.first;
+        for (position, rest, rev) in &new {
+            self.keys(leaf, next..*position)?;
+            (self.see)(leaf.keys.with_prefix(rest), &Entry::first(*rev)).map_break(Stop::Seen)?;
+            next = *position;
+        }
+        self.keys(leaf, next..span.end)?;
+        if span.end < leaf.keys.len() {
+            return ControlFlow::Break(Stop::End);
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Visits the keys of a leaf with these numbers.
+    fn keys(&mut self, leaf: &Leaf, numbers: Range<usize>) -> ControlFlow<Stop<B>> {
         let entries = &leaf.entries;
         // A bit for each key, which fits as in `Starts`.
         let overwritten = leaf.recent.up_to(self.visible).overwrites();
         let overwritten = overwritten.fold(0u64, |keys, one| keys | 1 << one.key);
-        let mut pos = leaf.start_of(first);
-        for key in first..end {
+        let mut pos = leaf.start_of(numbers.start);
+        for key in numbers {
             let continued = key == 0 && leaf.continues;
             let mut found = continued && self.found;
             while pos < entries.len() && usize::from(entries.key(pos)) == key {
@@ -250,9 +259,6 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
                 pos += 1;
             }
             self.found = found;
-        }
-        if end < leaf.keys.len() {
-            return ControlFlow::Break(Stop::End);
         }
         ControlFlow::Continue(())
     }
