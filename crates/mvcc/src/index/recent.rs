@@ -27,7 +27,8 @@ const TAIL_BYTES_MAX: usize = (WORDS - 1) * WORD_BYTES;
 /// The bit in the last byte of a put's first word that marks a new key.
 const NEW_KEY: u8 = 1 << 7;
 
-const _: () = assert!(LEAF_ENTRIES_MAX < NEW_KEY as usize && TAIL_BYTES_MAX <= NEW_KEY as usize);
+const _: () = assert!(LEAF_ENTRIES_MAX < NEW_KEY as usize);
+const _: () = assert!(TAIL_BYTES_MAX <= NEW_KEY as usize);
 
 /// A put that was added in place.
 #[derive(Clone, Copy, Debug)]
