@@ -40,6 +40,8 @@ struct Check {
     shape: Shape,
     newest: Rev,
     liveness_changed: i64,
+    /// The new keys so far that were added in place after the tree was shared.
+    later_keys: usize,
     entries: u64,
     /// The last entry so far.
     last: Option<(Vec<u8>, Rev)>,
@@ -54,6 +56,8 @@ impl Check {
         root: bool,
     ) -> (usize, Summary) {
         let overwrites_before = self.shape.overwrites;
+        // Read before the leaves, so that these have every key that it counts.
+        let (stored, later_before) = (child.sum.get(), self.later_keys);
         let (depth, sum) = match &*child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
@@ -61,6 +65,8 @@ impl Check {
                 assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
                 self.shape.overwrites += leaf.recent.up_to(self.newest).overwrites().count();
                 self.shape.new_keys += leaf.recent.up_to(self.newest).new_keys().count();
+                let all = leaf.recent.all().new_keys();
+                self.later_keys += all.filter(|new| new.rev > self.newest).count();
                 self.leaf(&leaf.as_of(self.newest), lower, upper);
                 (1, leaf.summary(self.newest))
             }
@@ -84,8 +90,8 @@ impl Check {
                 (depths[0] + 1, all)
             }
         };
-        if child.sum.get().liveness_changed <= self.liveness_changed {
-            assert_eq!(child.sum.get(), sum, "a wrong summary");
+        if self.later_keys == later_before || stored.liveness_changed <= self.liveness_changed {
+            assert_eq!(stored, sum, "a wrong summary");
         }
         assert!(
             self.shape.overwrites == overwrites_before || child.overwritten.is_set(),
