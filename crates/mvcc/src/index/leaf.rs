@@ -8,7 +8,7 @@
 
 use super::entries::Entries;
 use super::leaf_keys::Keys;
-use super::recent::{Put, Recent};
+use super::recent::{Put, Recent, in_key_order};
 use super::starts::Starts;
 use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::borrow::Cow;
@@ -118,15 +118,12 @@ impl Leaf {
 
     /// The keys with the new ones up to revision `newest`, and their entries in order, each with its position.
     fn with_new_keys(&self, newest: Rev) -> (Keys, Vec<(usize, Entry)>) {
-        let new = self.recent.up_to(newest).new_keys();
-        let new = Vec::from_iter(new.map(|key| (key.position(), key.rest(), key.rev)));
+        let new = in_key_order(self.recent.up_to(newest).new_keys());
         if new.is_empty() {
             return (self.keys.clone(), Vec::new());
         }
-        let mut sorted = Vec::from_iter(new.iter().map(|(at, rest, rev)| (*at, &rest[..], *rev)));
-        sorted.sort_unstable();
-        let rests = Vec::from_iter(sorted.iter().map(|(at, rest, _)| (*at, *rest)));
-        let entries = sorted.iter();
+        let rests = Vec::from_iter(new.iter().map(|(at, rest, _)| (*at, &rest[..])));
+        let entries = new.iter();
         let entries = entries.map(|(at, _, rev)| (self.start_of(*at), Entry::first(*rev)));
         (self.keys.with_rests(&rests), entries.collect())
     }

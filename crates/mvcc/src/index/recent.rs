@@ -72,6 +72,14 @@ impl NewKey<'_> {
     }
 }
 
+/// The position, the rest and the revision of new keys of one leaf, in the order of the keys.
+#[inline]
+pub(super) fn in_key_order<'a>(keys: impl Iterator<Item = NewKey<'a>>) -> Vec<(usize, Rest, Rev)> {
+    let mut all = Vec::from_iter(keys.map(|key| (key.position(), key.rest(), key.rev)));
+    all.sort_unstable_by(|one, other| (one.0, &*one.1).cmp(&(other.0, &*other.1)));
+    all
+}
+
 /// A copy of the bytes of a new key.
 pub(super) struct Rest {
     tail: [u8; TAIL_BYTES_MAX],

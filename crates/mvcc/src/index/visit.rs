@@ -1,6 +1,7 @@
 //! Iterates over the index in order.
 
 use super::inner::SepRef;
+use super::recent::in_key_order;
 use super::span::Span;
 use super::{Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
 use std::ops::{ControlFlow, Range};
@@ -218,11 +219,8 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
 
     fn leaf(&mut self, leaf: &Leaf) -> ControlFlow<Stop<B>> {
         let span = Span::new(leaf, self.from.take(), self.to);
-        let new = span.new_keys(self.visible);
-        let mut new = Vec::from_iter(new.map(|new| (new.position(), new.rest(), new.rev)));
-        new.sort_unstable_by(|one, other| (one.0, &*one.1).cmp(&(other.0, &*other.1)));
         let mut next = span.first;
-        for (position, rest, rev) in &new {
+        for (position, rest, rev) in &in_key_order(span.new_keys(self.visible)) {
             self.keys(leaf, next..*position)?;
             (self.see)(leaf.keys.with_prefix(rest), &Entry::first(*rev)).map_break(Stop::Seen)?;
             next = *position;
