@@ -5,7 +5,7 @@ use super::inner::Sep;
 use super::leaf_keys::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
-    Node, Summary, Tree, filled,
+    Summary, Tree, filled,
 };
 
 /// Builds an index from entries in order of (key ascending, revision descending).
@@ -54,7 +54,7 @@ impl Builder {
         let sum = Summary::of(self.entries.drain(..), self.continues);
         let leaf = Leaf::of(Keys::build(count, key), entries, self.continues);
         self.leaves
-            .push((self.sep.take(), Child::with_summary(sum, Node::Leaf(leaf))));
+            .push((self.sep.take(), Child::with_summary(sum, leaf.into())));
         self.key_starts.clear();
         self.key_bytes.clear();
     }
@@ -84,10 +84,7 @@ fn parents(level: Vec<(Option<Sep>, Child)>) -> Vec<(Option<Sep>, Child)> {
         let before = group[0].0.take();
         let (seps, children): (Vec<Option<Sep>>, Vec<Child>) = group.into_iter().unzip();
         let seps = seps.iter().flatten().map(Sep::as_ref);
-        above.push((
-            before,
-            Child::new(Node::Inner(Inner::build(seps, children))),
-        ));
+        above.push((before, Child::new(Inner::build(seps, children))));
     }
     above
 }

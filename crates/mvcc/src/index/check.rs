@@ -58,7 +58,7 @@ impl Check {
         let overwrites_before = self.shape.overwrites;
         // Read before the leaves, so that these have every key that it counts.
         let (stored, later_before) = (child.sum.get(), self.later_keys);
-        let (depth, sum) = match &*child.node {
+        let (depth, sum) = match &child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
                 assert!(root || leaf.entries.len() > 0, "an empty leaf");

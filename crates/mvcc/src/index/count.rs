@@ -65,7 +65,7 @@ impl Count<'_> {
             self.whole(child, sum.live);
             return;
         }
-        match &*child.node {
+        match &child.node {
             Node::Leaf(leaf) => self.leaf(leaf, from),
             Node::Inner(inner) => self.inner(inner, from, upper),
         }
@@ -77,7 +77,7 @@ impl Count<'_> {
         if !self.settled {
             // The head of this key, newer than `at`, is in the previous leaf, so the summary does
             // not count it.
-            let leaf = match &*child.node {
+            let leaf = match &child.node {
                 Node::Leaf(leaf) => leaf,
                 Node::Inner(inner) => inner.first_leaf(),
             };

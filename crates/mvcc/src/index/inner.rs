@@ -7,6 +7,7 @@
 //! until a child is added or removed.
 
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
+use arrayvec::ArrayVec;
 use std::hint::black_box;
 use std::sync::Arc;
 use tenet_base::cache_lines::lines;
@@ -211,18 +212,17 @@ impl Seps {
 #[derive(Debug)]
 pub(super) struct Inner {
     pub(super) seps: Seps,
-    pub(super) children: Vec<Child>,
+    /// One more than usual fits, for a node that is about to be split. They are part of the node, since
+    /// each further page on a path costs a search a miss in the TLB.
+    pub(super) children: ArrayVec<Child, { INNER_CHILDREN_MAX + 1 }>,
 }
 
 impl Clone for Inner {
-    /// Copies the node for the writer, with space for one more child.
     fn clone(&self) -> Self {
         black_box(self.load_counts());
-        let mut children = Vec::with_capacity(self.children.len() + 1);
-        children.extend_from_slice(&self.children);
         Inner {
             seps: self.seps.clone(),
-            children,
+            children: self.children.clone(),
         }
     }
 }
@@ -240,15 +240,15 @@ impl Inner {
     fn load_counts(&self) -> usize {
         let own = Arc::strong_count(&self.seps.items) + Arc::strong_count(&self.seps.bytes);
         let nodes = self.children.iter().map(|child| &child.node);
-        own + nodes.map(Arc::strong_count).sum::<usize>()
+        own + nodes.map(Node::references).sum::<usize>()
     }
 
     /// Builds a node from its children and the separators between them.
     pub(super) fn build<'a>(
         seps: impl Iterator<Item = SepRef<'a>> + Clone,
-        children: Vec<Child>,
+        children: impl IntoIterator<Item = Child>,
     ) -> Inner {
-        let seps = Seps::build(seps);
+        let (seps, children) = (Seps::build(seps), ArrayVec::from_iter(children));
         assert!(
             seps.len() + 1 == children.len(),
             "an index node of {} children got {} separators",
@@ -279,7 +279,6 @@ impl Inner {
         let after = (at..self.seps.len()).filter_map(|at| self.seps.get(at));
         let all = before.chain(std::iter::once(sep.as_ref())).chain(after);
         self.seps = Seps::build(all);
-        self.children.reserve_exact(1);
         self.children.insert(at + 1, child);
     }
 
@@ -292,10 +291,8 @@ impl Inner {
     pub(super) fn split(&mut self, new: usize) -> (Sep, Inner) {
         let len = self.children.len();
         let at = if new == len - 1 { len - 1 } else { len / 2 };
-        let right = self.children.split_off(at);
-        self.children.shrink_to_fit();
         let sep = |at: usize| self.seps.get(at).expect("in range");
-        let right = Inner::build((at..len - 1).map(sep), right);
+        let right = Inner::build((at..len - 1).map(sep), self.children.drain(at..));
         let between = sep(at - 1).to_sep();
         self.seps = Seps::build((0..at - 1).map(sep));
         (between, right)
@@ -305,21 +302,15 @@ impl Inner {
     /// one and the first of the other.
     pub(super) fn join(&self, sep: SepRef<'_>, next: &Inner, seam: Option<Child>) -> Inner {
         let cut = usize::from(seam.is_some());
-        let left = &self.children[..self.children.len() - cut];
-        let right = &next.children[cut..];
-        let mut children = Vec::with_capacity(left.len() + cut + right.len());
-        children.extend_from_slice(left);
-        children.extend(seam);
-        children.extend_from_slice(right);
+        let left = self.children[..self.children.len() - cut].iter().cloned();
+        let children = left.chain(seam).chain(next.children[cut..].iter().cloned());
         let between = (cut == 0).then_some(sep);
         let seps = self.seps.iter().chain(between).chain(next.seps.iter());
         Inner::build(seps.collect::<Vec<_>>().into_iter(), children)
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        self.children.capacity() * size_of::<Child>()
-            + size_of_val(&*self.seps.bytes)
-            + size_of_val(&*self.seps.items)
+        size_of_val(&*self.seps.bytes) + size_of_val(&*self.seps.items)
     }
 
     pub(super) fn summary(&self) -> Summary {
@@ -332,7 +323,7 @@ impl Inner {
 
     /// The first leaf below.
     pub(super) fn first_leaf(&self) -> &super::Leaf {
-        match &*self.children[0].node {
+        match &self.children[0].node {
             Node::Leaf(leaf) => leaf,
             Node::Inner(inner) => inner.first_leaf(),
         }
@@ -340,7 +331,7 @@ impl Inner {
 
     /// The last leaf below.
     pub(super) fn last_leaf(&self) -> &super::Leaf {
-        match &*self.children[self.children.len() - 1].node {
+        match &self.children[self.children.len() - 1].node {
             Node::Leaf(leaf) => leaf,
             Node::Inner(inner) => inner.last_leaf(),
         }

@@ -28,6 +28,7 @@ mod inner;
 mod key;
 mod leaf;
 mod leaf_keys;
+mod path;
 mod prefetch;
 mod prune;
 mod recent;
@@ -43,8 +44,9 @@ pub(crate) use build::Builder;
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
+pub(crate) use path::Path;
 pub use prefetch::PREFETCH_KEYS_MAX;
-pub(crate) use prefetch::{Path, Paths};
+pub(crate) use prefetch::Paths;
 pub(crate) use prune::PruneAt;
 pub use stats::IndexStats;
 use std::ops::Deref;
@@ -113,13 +115,44 @@ impl Entry {
     }
 }
 
+/// A pointer to a node. Its kind is known without a load from the node.
 #[derive(Clone, Debug)]
 enum Node {
-    Leaf(Leaf),
-    Inner(Inner),
+    Leaf(Arc<Leaf>),
+    Inner(Arc<Inner>),
+}
+
+impl From<Leaf> for Node {
+    fn from(leaf: Leaf) -> Node {
+        Node::Leaf(Arc::new(leaf))
+    }
+}
+
+impl From<Inner> for Node {
+    fn from(inner: Inner) -> Node {
+        Node::Inner(Arc::new(inner))
+    }
 }
 
 impl Node {
+    /// The number of pointers to the node.
+    #[inline]
+    fn references(&self) -> usize {
+        match self {
+            Node::Leaf(leaf) => Arc::strong_count(leaf),
+            Node::Inner(inner) => Arc::strong_count(inner),
+        }
+    }
+
+    /// The same for all pointers to a node.
+    #[inline]
+    fn address(&self) -> usize {
+        match self {
+            Node::Leaf(leaf) => Arc::as_ptr(leaf).addr(),
+            Node::Inner(inner) => Arc::as_ptr(inner).addr(),
+        }
+    }
+
     fn summary(&self) -> Summary {
         match self {
             Node::Leaf(leaf) => leaf.summary(Rev::MAX),
@@ -138,14 +171,15 @@ impl Node {
 /// A subtree, as stored in its parent.
 #[derive(Clone, Debug)]
 struct Child {
-    node: Arc<Node>,
+    node: Node,
     sum: SharedSummary,
     /// Whether overwrites were added in place. It may stay set after they have become entries.
     overwritten: Flag,
 }
 
 impl Child {
-    fn new(node: Node) -> Self {
+    fn new(node: impl Into<Node>) -> Self {
+        let node = node.into();
         Child::with_summary(node.summary(), node)
     }
 
@@ -153,7 +187,7 @@ impl Child {
         Child {
             sum: SharedSummary::new(sum),
             overwritten: Flag::new(node.is_overwritten()),
-            node: Arc::new(node),
+            node,
         }
     }
 
@@ -181,7 +215,7 @@ pub(crate) struct Tree {
 
 impl Default for Tree {
     fn default() -> Self {
-        Tree::of(Child::new(Node::Leaf(Leaf::new())))
+        Tree::of(Child::new(Leaf::new()))
     }
 }
 
@@ -240,7 +274,7 @@ impl Tree {
     /// The newest entry of `key` up to main revision `at`, tombstones included.
     pub(crate) fn find(&self, key: &[u8], at: i64) -> Option<Entry> {
         let wanted = Rev::new(at, u32::MAX);
-        let mut node = &*self.root.node;
+        let mut node = &self.root.node;
         // If the position is at the end of a leaf, the entry may be the first of the next one.
         let mut next: Option<&Node> = None;
         let leaf = loop {
@@ -298,7 +332,7 @@ impl Tree {
     fn put_in_place(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
         let guessed = guess.and_then(|path| path.confirmed(&self.root, key));
         let (path, end) = guessed.or_else(|| Path::to(&self.root, key))?;
-        let Node::Leaf(leaf) = &*end.node else {
+        let Node::Leaf(leaf) = &end.node else {
             return None;
         };
         let subtrees = path.follow(&self.root);
@@ -336,7 +370,7 @@ impl Tree {
         if let Some((sep, right)) = written.split {
             let left = std::mem::replace(&mut self.root, right.clone());
             let seps = std::iter::once(sep.as_ref());
-            self.root = Child::new(Node::Inner(Inner::build(seps, vec![left, right])));
+            self.root = Child::new(Inner::build(seps, [left, right]));
         }
         written.entry
     }
@@ -344,8 +378,9 @@ impl Tree {
 
 /// Inserts a new head of `key` into the subtree.
 fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Entry) -> Written {
-    match Arc::make_mut(&mut child.node) {
+    match &mut child.node {
         Node::Leaf(leaf) => {
+            let leaf = Arc::make_mut(leaf);
             leaf.merge_recent();
             let (mut entry, mut was_live) = (None, false);
             leaf.insert(key, |head| {
@@ -357,7 +392,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
                 let right = leaf.split(key);
                 let left_end = leaf.key_of(leaf.entries.len() - 1);
                 let sep = Sep::between(left_end, right.key_of(0), right.entries.at(0).rev());
-                let split = Some((sep, Child::new(Node::Leaf(right))));
+                let split = Some((sep, Child::new(right)));
                 child.summarize();
                 return Written { entry, split };
             }
@@ -369,6 +404,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
             Written { entry, split: None }
         }
         Node::Inner(inner) => {
+            let inner = Arc::make_mut(inner);
             let at = inner.child_of_head(key);
             let before = inner.children[at].sum.get();
             let Written { entry, split } = write(&mut inner.children[at], key, make);
@@ -384,7 +420,7 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
             inner.insert(at, &sep, right);
             let split = inner.is_too_large().then(|| {
                 let (sep, right) = inner.split(at + 1);
-                (sep, Child::new(Node::Inner(right)))
+                (sep, Child::new(right))
             });
             child.summarize();
             Written { entry, split }

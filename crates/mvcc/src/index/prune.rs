@@ -90,7 +90,7 @@ impl Tree {
             Change::To(child) => self.root = child,
             Change::Gone => self.root = Tree::default().root,
         }
-        while let Node::Inner(inner) = &*self.root.node {
+        while let Node::Inner(inner) = &self.root.node {
             let [only] = &inner.children[..] else { break };
             self.root = only.clone();
         }
@@ -123,7 +123,7 @@ impl Prune {
         upper: Option<SepRef<'_>>,
     ) -> Change {
         if !child.has_superseded() {
-            let last = match &*child.node {
+            let last = match &child.node {
                 Node::Leaf(leaf) => leaf.entries.iter().next_back(),
                 Node::Inner(inner) => inner.last_leaf().entries.iter().next_back(),
             };
@@ -131,7 +131,7 @@ impl Prune {
             self.looked += 1;
             return Change::None;
         }
-        match &*child.node {
+        match &child.node {
             Node::Leaf(leaf) => self.leaf(&leaf.as_of(Rev::MAX), from, upper),
             Node::Inner(inner) => self.inner(inner, from, upper),
         }
@@ -196,7 +196,7 @@ impl Prune {
         }
         let continues = leaf.continues && first.key == 0;
         let keys: Vec<_> = (0..leaf.keys.len()).map(|at| leaf.keys.get(at)).collect();
-        Change::To(Child::new(Node::Leaf(Leaf::pack(&keys, &kept, continues))))
+        Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
     }
 
     /// Decides whether to keep an entry. Must be called in order.
@@ -222,7 +222,7 @@ impl Prune {
 
 /// Removes the one entry at (`key`, `rev`).
 fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
-    match &*child.node {
+    match &child.node {
         Node::Leaf(leaf) => {
             let leaf = leaf.as_of(Rev::MAX);
             let at = leaf.lower_bound(key, rev);
@@ -238,7 +238,7 @@ fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
             kept.remove(at);
             let keys: Vec<_> = (0..leaf.keys.len()).map(|at| leaf.keys.get(at)).collect();
             let continues = leaf.continues && kept[0].key == 0;
-            Change::To(Child::new(Node::Leaf(Leaf::pack(&keys, &kept, continues))))
+            Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
         }
         Node::Inner(inner) => {
             let at = inner.child_at(key, rev);
@@ -295,20 +295,20 @@ fn rebuild(inner: &Inner, changes: Vec<(usize, Option<Child>)>) -> Change {
     }
     children.shrink_to_fit();
     let seps = seps.iter().map(Sep::as_ref);
-    Change::To(Child::new(Node::Inner(Inner::build(seps, children))))
+    Change::To(Child::new(Inner::build(seps, children)))
 }
 
 /// Joins two neighbours into one node, if that stays a quarter below the maximum size.
 fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
     let fits = |sum: usize, max: usize| sum <= max - max / 4;
-    let node = match (&*left.node, &*right.node) {
+    let node = match (&left.node, &right.node) {
         (Node::Leaf(left), Node::Leaf(right)) => {
             let entries = left.len() + right.len();
             let key_bytes = left.keys.full_len() + right.keys.full_len();
             if !fits(entries, LEAF_ENTRIES_MAX) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
                 return None;
             }
-            Node::Leaf(left.join(right))
+            Node::from(left.join(right))
         }
         (Node::Inner(left), Node::Inner(right)) => {
             let children = left.children.len() + right.children.len();
@@ -321,7 +321,7 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
             if seam.is_none() && !fits(children, INNER_CHILDREN_MAX) {
                 return None;
             }
-            Node::Inner(left.join(sep, right, seam))
+            Node::from(left.join(sep, right, seam))
         }
         _ => unreachable!("all leaves of the index are at one depth"),
     };

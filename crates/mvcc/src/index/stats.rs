@@ -1,6 +1,6 @@
 //! Size statistics of an index.
 
-use super::{Child, Node, Tree};
+use super::{Child, Inner, Leaf, Node, Tree};
 
 /// Size statistics of an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,16 +36,16 @@ impl Tree {
 }
 
 fn add(child: &Child, stats: &mut IndexStats, depth: u64) {
-    let mut bytes = ARC_BYTES + size_of::<Node>();
-    match &*child.node {
+    let mut bytes = ARC_BYTES;
+    match &child.node {
         Node::Leaf(leaf) => {
             stats.leaves += 1;
             stats.depth = stats.depth.max(depth);
-            bytes += leaf.heap_bytes() + ARC_BYTES;
+            bytes += size_of::<Leaf>() + leaf.heap_bytes() + ARC_BYTES;
         }
         Node::Inner(inner) => {
             stats.inner_nodes += 1;
-            bytes += inner.heap_bytes() + 2 * ARC_BYTES;
+            bytes += size_of::<Inner>() + inner.heap_bytes() + 2 * ARC_BYTES;
             for child in &inner.children {
                 add(child, stats, depth + 1);
             }

@@ -297,7 +297,7 @@ fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
         }
         let earlier = tree.share();
         tree.put(b"key", Rev::new(4, 0), None);
-        assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+        assert_eq!(tree.root.node.address(), earlier.root.node.address());
         assert_eq!(
             (check(&tree).overwrites, check(&earlier).overwrites),
             (1, 0)
@@ -341,7 +341,7 @@ fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
     let mut tree = builder.finish();
     let earlier = tree.share();
     tree.put(b"050+", Rev::new(3, 0), None);
-    assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+    assert_eq!(tree.root.node.address(), earlier.root.node.address());
     assert_eq!((check(&tree).new_keys, check(&earlier).new_keys), (1, 0));
     let seen = |tree: &Tree| {
         let count = tree.count(KeyRange::From(b"001", Some(b"099")), i64::MAX);
@@ -408,7 +408,7 @@ fn a_compaction_examines_only_the_leaves_that_were_overwritten_since_the_last() 
         let (earlier, old) = (tree.share(), format!("{number:04}"));
         let old = tree.head(old.as_bytes()).unwrap().rev();
         put(&mut tree, number);
-        assert!(std::sync::Arc::ptr_eq(&tree.root.node, &earlier.root.node));
+        assert_eq!(tree.root.node.address(), earlier.root.node.address());
         let looked_max = check(&tree).depth * INNER_CHILDREN_MAX + LEAF_ENTRIES_MAX;
         let pruned = tree.prune(i64::MAX, PruneAt::default(), usize::MAX);
         assert_eq!(pruned.dropped, [old]);

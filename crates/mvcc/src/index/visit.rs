@@ -5,7 +5,6 @@ use super::recent::in_key_order;
 use super::span::Span;
 use super::{Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
 use std::ops::{ControlFlow, Range};
-use std::sync::Arc;
 use tenet_store::Rev;
 
 impl Tree {
@@ -63,14 +62,14 @@ impl Tree {
 /// keeps only the rest in memory while the writer goes on.
 #[derive(Debug)]
 pub(crate) struct Leaves {
-    rest: Vec<Arc<Node>>,
+    rest: Vec<Node>,
     newest: Rev,
 }
 
 impl Leaves {
     pub(crate) fn new(tree: &Tree) -> Self {
         Leaves {
-            rest: vec![Arc::clone(&tree.root.node)],
+            rest: vec![tree.root.node.clone()],
             newest: tree.newest,
         }
     }
@@ -79,11 +78,10 @@ impl Leaves {
     /// key's head. Returns whether there was a leaf.
     pub(crate) fn next(&mut self, mut see: impl FnMut(KeyRef<'_>, &Entry, bool)) -> bool {
         while let Some(node) = self.rest.pop() {
-            match &*node {
+            match node {
                 Node::Inner(inner) => {
                     let children = inner.children.iter().rev();
-                    self.rest
-                        .extend(children.map(|child| Arc::clone(&child.node)));
+                    self.rest.extend(children.map(|child| child.node.clone()));
                 }
                 Node::Leaf(leaf) => {
                     let leaf = leaf.as_of(self.newest);
