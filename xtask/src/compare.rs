@@ -24,6 +24,7 @@ mod stalls;
 mod steal;
 mod store;
 mod threads;
+mod training;
 mod users;
 mod watched;
 
@@ -32,10 +33,11 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use crate::repo::Repo;
-use crate::{Failure, etcd, say};
+use crate::{Failure, dist, etcd, say};
 use measure::Bench;
 use scenario::{GROUPS, Group};
 use server::{Contender, Kind};
+pub(crate) use training::train;
 
 /// The default number of rounds.
 const ROUNDS: u32 = 5;
@@ -51,9 +53,10 @@ usage: cargo xtask compare [options]
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
                   cluster-leases, overload, lists, store, short, big-reads, many, stalls, users,
-                  json, costs, tracing, threads, others or bare-disk; lists, store, short, many,
-                  stalls and threads need root, for cgroups and cold files, stalls 40 GB of disk,
-                  bare-disk 14 GB, fan-out Go, and others Go and Maven
+                  json, costs, tracing, pgo, threads, others or bare-disk; lists, store, short,
+                  many, stalls and threads need root, for cgroups and cold files, stalls 40 GB of
+                  disk, bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
+                  `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
@@ -175,7 +178,9 @@ fn measure_group(
     contenders.extend(others::contenders(repo));
     contenders.retain(|contender| group.kinds.contains(&contender.kind));
     let kept = kept_before(repo, options, group)?;
+    let has_pgo = dist::is_optimised(&options.tenet);
     if let Some(kept) = &kept {
+        check_same_build(kept, has_pgo)?;
         check_same_options(kept, earlier, options.keys)?;
         check_same_machine(&kept["machine"], &machine)?;
     }
@@ -209,6 +214,7 @@ fn measure_group(
                 "rounds": round,
                 "keys": options.keys,
                 "earlier": earlier,
+                "pgo": has_pgo,
                 "runs": runs,
             }))?;
         }
@@ -238,6 +244,17 @@ fn check_same_options(
     Err(Failure::Text(format!(
         "the kept rounds were measured with --earlier {} and --keys {}; give the same, or leave out --more",
         kept["earlier"], kept["keys"]
+    )))
+}
+
+/// Nor do rounds with a profile and without.
+fn check_same_build(kept: &Value, has_pgo: bool) -> Result<(), Failure> {
+    if (kept["pgo"] == true) == has_pgo {
+        return Ok(());
+    }
+    let with = if has_pgo { "without" } else { "with" };
+    Err(Failure::Text(format!(
+        "the kept rounds were measured {with} `cargo xtask dist --pgo`; give such a --tenet, or leave out --more"
     )))
 }
 
@@ -284,6 +301,9 @@ mod tests {
         assert!(check_same_options(&kept, Some("c74b4c4"), Some(9)).is_ok());
         assert!(check_same_options(&kept, None, Some(9)).is_err());
         assert!(check_same_options(&kept, Some("c74b4c4"), None).is_err());
+        assert!(check_same_build(&kept, false).is_ok() && check_same_build(&kept, true).is_err());
+        let kept = json!({ "pgo": true });
+        assert!(check_same_build(&kept, true).is_ok() && check_same_build(&kept, false).is_err());
     }
 
     #[test]

@@ -59,7 +59,7 @@ const CHORES: &[Chore] = &[
     ),
     (
         "dist",
-        "build the binary to ship, with its symbols beside it (--portable [ARCH]: for any Linux)",
+        "build the binary to ship, with its symbols beside it (--portable: for any Linux, --pgo: faster)",
         dist::run,
     ),
     (

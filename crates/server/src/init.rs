@@ -109,7 +109,9 @@ impl Signals {
 /// Ends the process with the default action of the signal, so that its parent sees the cause. This
 /// is not possible for process 1 of a container, which does not receive signals without a handler.
 pub(crate) fn end_by(signal: Received) {
-    if std::process::id() != 1 {
+    // The build that `cargo xtask dist --pgo` trains writes its counts only if it exits.
+    let writes_counts = option_env!("TENET_PGO_COUNTS").is_some();
+    if std::process::id() != 1 && !writes_counts {
         // If this fails, the process exits with code 0, which is also correct.
         let _ = signal_hook::low_level::emulate_default_handler(signal.number);
     }

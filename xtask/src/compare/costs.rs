@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use super::measure::{Bench, cpu_ratio};
 use super::scenario::Measured;
-use super::server::{Contender, Server};
+use super::server::{Contender, Kind, Server};
 use super::users;
-use crate::Failure;
 use crate::repo::Repo;
+use crate::{Failure, dist};
 
 #[derive(Clone, Copy)]
 enum Feature<'a> {
@@ -21,6 +21,8 @@ enum Feature<'a> {
     /// With the collector.
     Traces(&'a Server),
     Profiles,
+    /// Another build.
+    Program(&'a Contender),
 }
 
 const PUT: &str = "put --val-size 256";
@@ -57,6 +59,29 @@ pub(super) fn tracing(
         ("cost of tracing 1 % of the calls, get", traces, GET),
     ];
     run(repo, plain, bench, &scenarios)
+}
+
+/// Compares the binary that is optimised with a profile to that of `cargo build --release`.
+pub(super) fn pgo(repo: &Repo, _: &Contender, bench: &Bench) -> Result<Vec<Measured>, Failure> {
+    let programs = ["target/dist/tenet", "target/release/tenet"].map(|path| repo.path(path));
+    if !dist::is_optimised(&programs[0]) {
+        let remedy = "this group needs the binary of `cargo xtask dist --pgo`";
+        return Err(Failure::Text(remedy.into()));
+    }
+    let [shipped, plain] =
+        programs.map(|path| Contender::new(Kind::Tenet, vec![path.display().to_string()]));
+    let (with, with_tls) = (Feature::Program(&shipped), shipped.with_tls());
+    let scenarios = [
+        ("put", with, PUT),
+        ("get", with, GET),
+        ("transaction of Kubernetes", with, "txn"),
+        ("range of 100 keys", with, "range --limit 100"),
+        ("put with JSON", with, "put --gateway"),
+    ];
+    let mut measured = run(repo, &plain, bench, &scenarios)?;
+    let scenarios = [("put with TLS", Feature::Program(&with_tls), PUT)];
+    measured.extend(run(repo, &plain.with_tls(), bench, &scenarios)?);
+    Ok(measured)
 }
 
 fn run(
@@ -148,6 +173,7 @@ fn start(
 ) -> Result<(Server, &'static str), Failure> {
     let flags = match feature {
         Feature::None => String::new(),
+        Feature::Program(other) => return Ok((other.start(repo)?, "")),
         Feature::Token => return Ok((users::start(repo, plain, bench)?, users::USER)),
         Feature::Traces(collector) => format!(
             "--enable-distributed-tracing --distributed-tracing-sampling-rate 10000 \

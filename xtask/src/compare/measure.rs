@@ -69,7 +69,7 @@ impl Bench {
     }
 
     fn start_on(&self, members: &[Server], words: &str) -> Result<Running, Failure> {
-        let endpoints: Vec<_> = members.iter().map(|m| m.endpoint.clone()).collect();
+        let endpoints: Vec<_> = members.iter().map(|m| m.load_endpoint.clone()).collect();
         let ids: Vec<_> = members.iter().map(|m| m.process_id().to_string()).collect();
         let mut command = self.on_core(&self.command);
         command

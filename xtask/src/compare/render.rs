@@ -210,6 +210,7 @@ The server runs alone on one core and the load generator, `tenet bench`, alone o
 In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `overload`, `lists`, `store`, `short`, `threads` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
+Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
 A run with errors shows how many operations failed, as a part of all.
 On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
@@ -235,6 +236,9 @@ fn section(raw: &Value) -> String {
         string(&machine["day"]),
         string(&machine["commit"]),
     );
+    if raw["pgo"] == true {
+        text += "Tenet was built with a [profile](#pgo).\n\n";
+    }
     if let Some(keys) = raw["keys"].as_u64() {
         let _ = writeln!(text, "Taken with {keys} keys (`--keys`).\n");
     }
@@ -242,6 +246,7 @@ fn section(raw: &Value) -> String {
     text += &match raw["group"].as_str() {
         Some("costs") => costs_table(COSTS, raw),
         Some("tracing") => costs_table(TRACING, raw),
+        Some("pgo") => costs_table(PGO, raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
@@ -270,6 +275,11 @@ Both load generators share the other core and run as fast as they can. The one t
 
 const TRACING: &str = "\
 Measured like the [costs](#costs). The collector is the empty server, on the core of the load generators.
+";
+
+const PGO: &str = "\
+The binary of [`cargo xtask dist --pgo`](install.md#with-a-profile) against that of `cargo build --release`, measured like the [costs](#costs).
+Its training has the same kinds of calls from the same load generator, with other keys, sizes and numbers of clients.
 ";
 
 fn costs_table(method: &str, raw: &Value) -> String {

@@ -120,6 +120,12 @@ pub(super) const GROUPS: &[Group] = &[
         run: costs::tracing,
     },
     Group {
+        name: "pgo",
+        // One turn in each round. It has its own two programs.
+        kinds: &[Kind::Tenet],
+        run: costs::pgo,
+    },
+    Group {
         name: "threads",
         kinds: &[Kind::Tenet, Kind::Earlier],
         run: threads::threads,

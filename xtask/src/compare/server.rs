@@ -55,6 +55,7 @@ pub(super) struct Contender {
     pub(super) kind: Kind,
     command: Vec<String>,
     core: &'static str,
+    has_tls: bool,
 }
 
 /// A running server. Dropping it stops the process and deletes its directory.
@@ -64,6 +65,8 @@ pub(super) struct Server {
     child: Child,
     folder: PathBuf,
     pub(super) endpoint: String,
+    /// The endpoint for the load generator.
+    pub(super) load_endpoint: String,
     pub(super) cgroup: Option<Cgroup>,
 }
 
@@ -72,6 +75,7 @@ struct Place {
     name: String,
     client: u16,
     peer: u16,
+    has_tls: bool,
     /// All members, in the form of `--initial-cluster`.
     cluster: String,
 }
@@ -92,6 +96,7 @@ impl Contender {
             kind,
             command,
             core: SERVER_CORE,
+            has_tls: false,
         }
     }
 
@@ -100,6 +105,14 @@ impl Contender {
         Contender {
             core: CLIENT_CORE,
             ..self
+        }
+    }
+
+    /// The same program with TLS for its peers and for the load generator.
+    pub(super) fn with_tls(&self) -> Contender {
+        Contender {
+            has_tls: true,
+            ..self.with_flags("--auto-tls --peer-auto-tls")
         }
     }
 
@@ -123,7 +136,7 @@ impl Contender {
 
     /// Like [`Contender::start`], but in a memory cgroup.
     pub(super) fn start_in(&self, repo: &Repo, cgroup: Option<Cgroup>) -> Result<Server, Failure> {
-        let mut server = self.launch(repo, &places(1)?[0], cgroup)?;
+        let mut server = self.launch(repo, &self.places(1)?[0], cgroup)?;
         server.wait_until_ready(self.kind)?;
         Ok(server)
     }
@@ -131,7 +144,8 @@ impl Contender {
     /// Starts a cluster with this many members, all on the server's core, and waits until all are
     /// healthy.
     pub(super) fn start_members(&self, repo: &Repo, count: usize) -> Result<Vec<Server>, Failure> {
-        let launched = places(count)?
+        let launched = self
+            .places(count)?
             .iter()
             .map(|place| self.launch(repo, place, None))
             .collect::<Result<Vec<_>, _>>();
@@ -149,9 +163,9 @@ impl Contender {
         to: &Server,
         bench: &Bench,
     ) -> Result<Server, Failure> {
-        let mut place = places(2)?.remove(1);
-        let Place { name, peer, .. } = &place;
-        let add = format!("member add {name} --learner --peer-urls http://127.0.0.1:{peer}");
+        let mut place = self.places(2)?.remove(1);
+        let (name, peer) = (&place.name, place.url(place.peer));
+        let add = format!("member add {name} --learner --peer-urls {peer}");
         let added = bench.client(to, &add)?;
         let cluster = added
             .lines()
@@ -207,31 +221,43 @@ impl Contender {
             kind: self.kind,
             child,
             folder,
+            load_endpoint: match self.has_tls {
+                true => place.url(place.client),
+                false => endpoint.clone(),
+            },
             endpoint,
             cgroup,
         })
     }
+
+    /// Names and free ports for the members of a new cluster.
+    fn places(&self, count: usize) -> Result<Vec<Place>, Failure> {
+        let mut places = Vec::new();
+        for number in 0..count {
+            places.push(Place {
+                name: format!("m{number}"),
+                client: free_port()?,
+                peer: free_port()?,
+                has_tls: self.has_tls,
+                cluster: String::new(),
+            });
+        }
+        let urls = places
+            .iter()
+            .map(|place| format!("{}={}", place.name, place.url(place.peer)));
+        let cluster = urls.collect::<Vec<_>>().join(",");
+        for place in &mut places {
+            place.cluster.clone_from(&cluster);
+        }
+        Ok(places)
+    }
 }
 
-/// Names and free ports for the members of a new cluster.
-fn places(count: usize) -> Result<Vec<Place>, Failure> {
-    let mut places = Vec::new();
-    for number in 0..count {
-        places.push(Place {
-            name: format!("m{number}"),
-            client: free_port()?,
-            peer: free_port()?,
-            cluster: String::new(),
-        });
+impl Place {
+    fn url(&self, port: u16) -> String {
+        let scheme = if self.has_tls { "https" } else { "http" };
+        format!("{scheme}://127.0.0.1:{port}")
     }
-    let urls = places
-        .iter()
-        .map(|place| format!("{}=http://127.0.0.1:{}", place.name, place.peer));
-    let cluster = urls.collect::<Vec<_>>().join(",");
-    for place in &mut places {
-        place.cluster.clone_from(&cluster);
-    }
-    Ok(places)
 }
 
 /// A command that starts a program on a core, and in a cgroup if there is one. Each program
@@ -265,10 +291,11 @@ fn launch(command: &mut Command, folder: &Path) -> Result<Child, Failure> {
 
 /// The flags, which are the same for both servers.
 fn flags(place: &Place) -> Vec<String> {
-    let (client, peer) = (
-        format!("http://127.0.0.1:{}", place.client),
-        format!("http://127.0.0.1:{}", place.peer),
-    );
+    let (mut client, peer) = (place.url(place.client), place.url(place.peer));
+    if place.has_tls {
+        // Health and metrics are read without TLS, from the same port.
+        client += &format!(",http://127.0.0.1:{}", place.client);
+    }
     vec![
         format!("--name={}", place.name),
         // A million keys exceed the default quota.
