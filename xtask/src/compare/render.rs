@@ -212,6 +212,7 @@ Each figure is the median over the rounds, with the smallest and the largest in 
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
+The speed of a shared machine changes by a factor of two or more within an hour, so compare the servers of one row, not the times of different groups.
 A run with errors shows how many operations failed, as a part of all.
 On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster` and `threads` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
 A host with a CPU quota also stops the whole machine, for about 10 ms in every 100, once both cores and the disk are busy. That does not all show as steal, and it can give the faster server the worse p99: see one client in `cluster`. With the load generator on the servers' core, Tenet's p99 is below that of c74b4c4 there.
@@ -236,7 +237,7 @@ fn section(raw: &Value) -> String {
         string(&machine["day"]),
         string(&machine["commit"]),
     );
-    if raw["pgo"] == true {
+    if raw["pgo"] == true && raw["group"] != "pgo" {
         text += "Tenet was built with a [profile](#pgo).\n\n";
     }
     if let Some(keys) = raw["keys"].as_u64() {
