@@ -51,6 +51,10 @@ pub(super) fn keep(repo: &Repo, profile: &Path) -> Result<PathBuf, Failure> {
     let sum = String::from_iter(sum.chars().filter(char::is_ascii_hexdigit).take(16));
     let kept = repo.path(FOLDER).join(format!("{sum}.profdata"));
     let bytes = fs::read(&profile).map_err(failure)?;
+    // Cargo would also build everything again for a newer time of the same file.
+    if fs::read(&kept).is_ok_and(|old| old == bytes) {
+        return Ok(kept);
+    }
     fs::create_dir_all(repo.path(FOLDER))
         .and_then(|()| fs::write(&kept, bytes))
         .map_err(failure)?;
