@@ -173,13 +173,7 @@ fn pack(repo: &Repo, built: &str, arch: &str, profile: Option<&Path>) -> Result<
     let built = repo.path(built).join(BINARY).display().to_string();
     let link = format!("--add-gnu-debuglink={SYMBOLS}");
     repo.output(folder, objcopy, ["--only-keep-debug", &built, SYMBOLS])?;
-    // Not in place: a server may be running from the old file.
-    repo.output(
-        folder,
-        objcopy,
-        ["--strip-debug", &link, &built, "stripped"],
-    )?;
-    repo.output(folder, "mv", ["stripped", BINARY])?;
+    repo.output(folder, objcopy, ["--strip-debug", &link, &built, BINARY])?;
     let mut names = vec![BINARY, SYMBOLS, PARTS];
     repo.output(folder, "rm", ["-f", PROFILE])?;
     if let Some(profile) = profile {

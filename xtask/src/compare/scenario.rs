@@ -120,12 +120,6 @@ pub(super) const GROUPS: &[Group] = &[
         run: costs::tracing,
     },
     Group {
-        name: "pgo",
-        // One turn in each round. It has its own two programs.
-        kinds: &[Kind::Tenet],
-        run: costs::pgo,
-    },
-    Group {
         name: "threads",
         kinds: &[Kind::Tenet, Kind::Earlier],
         run: threads::threads,
@@ -141,11 +135,17 @@ pub(super) const GROUPS: &[Group] = &[
         kinds: &[Kind::Tenet],
         run: bare_disk::bare_disk,
     },
-    // Last: it needs the most time and disk, and a group that fails ends the run.
+    // Last, since a group that fails ends the run: one needs the most time and disk, one another build.
     Group {
         name: "stalls",
         kinds: &[Kind::Tenet],
         run: stalls::stalls,
+    },
+    Group {
+        name: "pgo",
+        // One turn in each round. It has its own two programs.
+        kinds: &[Kind::Tenet],
+        run: costs::pgo,
     },
 ];
 

@@ -25,7 +25,7 @@ const CALLS: &[&str] = &[
 ];
 const CLIENTS: [&str; 2] = ["--conns 3 --clients 3", "--conns 30 --clients 900"];
 
-/// More calls for a second each. The last ones have keys of their own.
+/// More calls for a second each. The last creates keys of its own.
 const OTHER_CALLS: &[&str] = &[
     "put --gateway --conns 20 --clients 20",
     "watch --watchers 3000 --target each --conns 6 --clients 100",
