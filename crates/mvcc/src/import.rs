@@ -81,9 +81,8 @@ impl Import {
         }
         let parts = record::parse(value)
             .ok_or_else(|| wrong("its value is not a key-value in the form that etcd writes"))?;
-        let head = self.tree.find(parts.key, i64::MAX);
-        let entry = judge(&parts, rev, tombstone, head.as_ref()).map_err(wrong)?;
-        self.tree.set(parts.key, rev, entry);
+        let judge = |head: Option<&Entry>| judge(&parts, rev, tombstone, head);
+        self.tree.set_judged(parts.key, judge).map_err(wrong)?;
         self.store
             .append(rev, tombstone, |out| out.extend_from_slice(value));
         if let Some(scratch) = &mut self.scratch

@@ -7,12 +7,11 @@ use crate::index::{Entry, KeyRange, KeyRef, Tree};
 use crate::long::{LongRange, Opened};
 use crate::plan::{self, Order, Plan};
 use crate::record;
-use crate::{KeyMeta, MvccError, RangeResult};
+use crate::{MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tenet_base::Revision;
 use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
@@ -115,15 +114,6 @@ impl<R: Records> Reader<'_, R> {
             ControlFlow::Continue(())
         });
         walked.is_continue()
-    }
-
-    /// The newest state of a live key.
-    pub(crate) fn head(&self, key: &[u8]) -> Option<KeyMeta> {
-        self.tree.head(key).map(|entry| KeyMeta {
-            create_revision: Revision(entry.create),
-            mod_revision: Revision(entry.main),
-            version: entry.version,
-        })
     }
 
     /// The newest key-value.

@@ -73,7 +73,7 @@ impl<'a> WriteTxn<'a> {
 
     /// Deletes a key. Returns whether it existed.
     pub fn delete(&mut self, key: &Bytes) -> bool {
-        if self.mvcc.tree.head(key).is_none() {
+        if self.head(key).is_none() {
             return false;
         }
         self.delete_live(key);
@@ -86,7 +86,7 @@ impl<'a> WriteTxn<'a> {
     /// If the key is not alive.
     pub fn delete_live(&mut self, key: &[u8]) {
         let rev = self.next_rev();
-        self.mvcc.tree.delete(key, rev);
+        self.mvcc.tree.delete(key, rev, self.mvcc.paths.take(key));
         self.mvcc.store.append(rev, true, |out| {
             record::encode(out, key, &[], &Numbers::default());
         });
@@ -95,7 +95,12 @@ impl<'a> WriteTxn<'a> {
     /// The newest state of a live key, own writes included.
     #[must_use]
     pub fn head(&self, key: &[u8]) -> Option<KeyMeta> {
-        self.reader().head(key)
+        let head = self.mvcc.tree.head_by(key, self.mvcc.paths.peek(key))?;
+        Some(KeyMeta {
+            create_revision: Revision(head.create),
+            mod_revision: Revision(head.main),
+            version: head.version,
+        })
     }
 
     /// The newest key-value, own writes included. An unreadable record counts as missing, and

@@ -1,8 +1,6 @@
 //! Builds an index from entries in order, for recovery.
 
-use super::entries::Entries;
 use super::inner::Sep;
-use super::leaf_keys::Keys;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
     Summary, Tree, filled,
@@ -50,9 +48,8 @@ impl Builder {
         let count = self.key_starts.len();
         self.key_starts.push(self.key_bytes.len());
         let key = |at| KeyRef::of(&self.key_bytes[self.key_starts[at]..self.key_starts[at + 1]]);
-        let entries = Entries::of(&self.entries);
+        let leaf = Leaf::of(count, key, &self.entries, self.continues);
         let sum = Summary::of(self.entries.drain(..), self.continues);
-        let leaf = Leaf::of(Keys::build(count, key), entries, self.continues);
         self.leaves
             .push((self.sep.take(), Child::with_summary(sum, leaf.into())));
         self.key_starts.clear();

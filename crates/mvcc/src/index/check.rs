@@ -1,7 +1,7 @@
 //! Checks every invariant of an index, for tests.
 
 use super::inner::SepRef;
-use super::starts::Starts;
+use super::recent::Write;
 use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Summary, Tree};
 use tenet_store::Rev;
 
@@ -13,6 +13,8 @@ pub(crate) struct Shape {
     pub(crate) inners: usize,
     /// The overwrites that were added in place.
     pub(crate) overwrites: usize,
+    /// The tombstones among them.
+    pub(crate) tombstones: usize,
     /// The new keys that were added in place.
     pub(crate) new_keys: usize,
 }
@@ -40,7 +42,7 @@ struct Check {
     shape: Shape,
     newest: Rev,
     liveness_changed: i64,
-    /// The new keys so far that were added in place after the tree was shared.
+    /// The keys so far that were created or deleted in place after the tree was shared.
     later_keys: usize,
     entries: u64,
     /// The last entry so far.
@@ -61,12 +63,17 @@ impl Check {
         let (depth, sum) = match &child.node {
             Node::Leaf(leaf) => {
                 self.shape.leaves += 1;
-                assert!(root || leaf.entries.len() > 0, "an empty leaf");
-                assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
-                self.shape.overwrites += leaf.recent.up_to(self.newest).overwrites().count();
-                self.shape.new_keys += leaf.recent.up_to(self.newest).new_keys().count();
-                let all = leaf.recent.all().new_keys();
-                self.later_keys += all.filter(|new| new.rev > self.newest).count();
+                assert!(root || leaf.entries().len() > 0, "an empty leaf");
+                check_starts(leaf);
+                self.shape.overwrites += leaf.recent().up_to(self.newest).overwrites().count();
+                self.shape.new_keys += leaf.recent().up_to(self.newest).new_keys().count();
+                let overwrites = leaf.recent().up_to(self.newest).overwrites();
+                self.shape.tombstones += overwrites.filter(|one| one.tombstone).count();
+                let later = leaf.recent().all().filter(|write| match write {
+                    Write::NewKey(new) => new.rev > self.newest,
+                    Write::Overwrite(one) => one.tombstone && one.rev > self.newest,
+                });
+                self.later_keys += later.count();
                 self.leaf(&leaf.as_of(self.newest), lower, upper);
                 (1, leaf.summary(self.newest))
             }
@@ -101,23 +108,24 @@ impl Check {
     }
 
     fn leaf(&mut self, leaf: &Leaf, lower: Option<SepRef<'_>>, upper: Option<SepRef<'_>>) {
-        assert!(leaf.entries.len() <= LEAF_ENTRIES_MAX);
-        assert_eq!(leaf.starts, Starts::of(leaf.entries.keys()));
-        self.entries += leaf.entries.len() as u64;
-        let used: Vec<u16> = leaf.entries.iter().map(|entry| entry.key).collect();
+        assert!(leaf.entries().len() <= LEAF_ENTRIES_MAX);
+        check_starts(leaf);
+        self.entries += leaf.entries().len() as u64;
+        let used: Vec<u16> = leaf.entries().iter().map(|entry| entry.key).collect();
         assert!(used.is_sorted(), "keys out of order");
         let mut distinct = used.clone();
         distinct.dedup();
-        assert_eq!(distinct.len(), leaf.keys.len(), "a key without entry");
-        let continues = match (&self.last, leaf.entries.iter().next()) {
+        assert_eq!(distinct.len(), leaf.keys().len(), "a key without entry");
+        let continues = match (&self.last, leaf.entries().iter().next()) {
             (Some((last, _)), Some(_)) => leaf.key_of(0).cmp_bytes(last).is_eq(),
             _ => false,
         };
         assert_eq!(
-            leaf.continues, continues,
+            leaf.continues(),
+            continues,
             "a leaf is wrong about its first key"
         );
-        for (at, entry) in leaf.entries.iter().enumerate() {
+        for (at, entry) in leaf.entries().iter().enumerate() {
             let key = leaf.key_of(at).to_vec();
             assert!(entry.main > 1 && (entry.tombstone || entry.create <= entry.main));
             assert_eq!(entry.tombstone, entry.version == 0);
@@ -134,6 +142,13 @@ impl Check {
             );
             self.last = Some((key, entry.rev()));
         }
+    }
+}
+
+fn check_starts(leaf: &Leaf) {
+    for key in 0..=leaf.keys().len() {
+        let before = leaf.entries().keys().filter(|its| usize::from(*its) < key);
+        assert_eq!(leaf.start_of(key), before.count());
     }
 }
 

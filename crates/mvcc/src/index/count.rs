@@ -1,6 +1,6 @@
 //! Counts live keys without visiting each one.
 //!
-//! An overwrite changes no count, so those that were added in place are not looked at.
+//! A put of a live key changes no count, so those that were added in place are not looked at.
 
 use super::inner::SepRef;
 use super::span::Span;
@@ -43,7 +43,7 @@ struct Count<'a> {
     at: i64,
     /// A summary holds for `at` if no key was created or deleted in its subtree after this revision.
     summarized: i64,
-    /// The newest put in place that matters.
+    /// The newest write in place that matters.
     visible: Rev,
     to: Option<&'a [u8]>,
     /// Whether the last key of the previous leaf is already counted, including its entries in the
@@ -81,7 +81,7 @@ impl Count<'_> {
                 Node::Leaf(leaf) => leaf,
                 Node::Inner(inner) => inner.first_leaf(),
             };
-            let alive = leaf.continues && !leaf.entries.at(0).tombstone;
+            let alive = leaf.continues() && !leaf.entries().at(0).tombstone;
             self.live += u64::from(alive);
         }
         self.settled = true;
@@ -103,9 +103,12 @@ impl Count<'_> {
     fn leaf(&mut self, leaf: &Leaf, from: Option<&[u8]>) {
         let span @ Span { first, end, .. } = Span::new(leaf, from, self.to);
         self.live += span.new_keys(self.visible).count() as u64;
-        let mut settled = first == 0 && leaf.continues && self.settled;
+        let mut settled = first == 0 && leaf.continues() && self.settled;
         let mut key = first;
-        for entry in leaf.entries.range(leaf.start_of(first)..leaf.start_of(end)) {
+        for entry in leaf
+            .entries()
+            .range(leaf.start_of(first)..leaf.start_of(end))
+        {
             if entry.key as usize != key {
                 key = entry.key as usize;
                 settled = false;
@@ -115,6 +118,9 @@ impl Count<'_> {
                 self.live += u64::from(!entry.tombstone);
             }
         }
+        let later = leaf.recent().up_to(self.visible).overwrites();
+        let deleted = later.filter(|one| one.tombstone && (first..end).contains(&one.key.into()));
+        self.live -= deleted.count() as u64;
         self.settled = settled;
     }
 }

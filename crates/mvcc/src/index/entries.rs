@@ -18,8 +18,6 @@ const _: () = assert!(LEAF_ENTRIES_MAX < 1 << 7);
 const COLUMNS: usize = 4;
 /// A number is read and written as a whole word, so this many bytes follow the last row.
 const WORD_BYTES: usize = size_of::<u64>();
-/// Rows by which full memory grows. They are few, since leaves live long and unused memory adds up.
-const GROWTH: usize = 8;
 
 /// The bytes of each column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -90,163 +88,166 @@ fn mask(width: u8) -> u64 {
     !u64::MAX.unbounded_shl(8 * u32::from(width))
 }
 
-/// The entries of a leaf.
-#[derive(Debug)]
-pub(super) struct Entries {
-    /// The rows, space for more, and a word.
-    bytes: Box<[u8]>,
+/// The number and the widths of the rows of a leaf.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct EntriesLayout {
     widths: Widths,
     row_bytes: u8,
     count: u8,
 }
 
-impl Entries {
-    /// Packs entries into the least memory.
-    pub(super) fn of(entries: &[Entry]) -> Entries {
-        let mut packed = Entries::with_capacity(Widths::default().holding(entries), entries.len());
-        entries.iter().for_each(|entry| packed.push(entry));
-        packed
-    }
-
+impl EntriesLayout {
+    /// The smallest layout that holds more entries.
     #[inline]
-    fn with_capacity(widths: Widths, rows: usize) -> Entries {
-        let row_bytes = 1 + widths.0.iter().sum::<u8>();
-        Entries {
-            bytes: vec![0; rows * usize::from(row_bytes) + WORD_BYTES].into(),
+    pub(super) fn with<'a>(self, added: impl ExactSizeIterator<Item = &'a Entry>) -> Self {
+        let count = self.count + added.len() as u8;
+        let widths = self.widths.holding(added);
+        EntriesLayout {
             widths,
-            row_bytes,
-            count: 0,
+            row_bytes: 1 + widths.0.iter().sum::<u8>(),
+            count,
         }
     }
 
-    /// A copy with more entries, each before the one at its position, and with space for another. The
-    /// positions must not descend.
-    pub(super) fn with(&self, added: &[(usize, Entry)]) -> Entries {
-        let widths = self.widths.holding(added.iter().map(|(_, entry)| entry));
-        let mut copy = Entries::with_capacity(widths, self.len() + added.len() + 1);
-        let mut copied = 0;
-        for (at, entry) in added {
-            copy.extend(self, copied..*at);
-            copy.push(entry);
-            copied = *at;
-        }
-        copy.extend(self, copied..self.len());
-        copy
+    /// A layout for so many of its entries.
+    pub(super) fn of_part(self, count: usize) -> Self {
+        let count = count as u8;
+        EntriesLayout { count, ..self }
     }
 
-    /// A copy of some entries, whose keys are numbered from zero.
-    pub(super) fn part(&self, part: Range<usize>) -> Entries {
-        let mut copy = Entries::with_capacity(self.widths, part.len());
-        copy.extend(self, part);
-        copy.renumber_keys(0, -(copy.key(0) as i8));
-        copy
-    }
-
-    /// Inserts an entry before the one at `at`.
-    pub(super) fn insert(&mut self, at: usize, entry: &Entry) {
-        let widths = self.widths.holding([entry]);
-        if widths != self.widths || self.offset(self.len() + 1) + WORD_BYTES > self.bytes.len() {
-            let mut grown = Entries::with_capacity(widths, self.len() + GROWTH);
-            grown.extend(self, 0..self.len());
-            *self = grown;
-        }
-        let mut row = [0; 1 + COLUMNS * WORD_BYTES];
-        widths.write(entry, &mut row);
-        let [start, next, end] = [at, at + 1, self.len()].map(|at| self.offset(at));
-        self.bytes.copy_within(start..end, next);
-        self.bytes[start..next].copy_from_slice(&row[..next - start]);
-        self.count += 1;
-    }
-
-    /// Adds to the key numbers of the entries from position `from` on.
-    pub(super) fn renumber_keys(&mut self, from: usize, by: i8) {
-        let rows = self.offset(from)..self.offset(self.len());
-        for first in self.bytes[rows].iter_mut().step_by(self.row_bytes.into()) {
-            *first = first.wrapping_add_signed(by << 1);
-        }
-    }
-
-    /// Replaces the key numbers of all entries.
-    pub(super) fn set_keys(&mut self, numbers: impl Iterator<Item = u16>) {
-        let rows = ..self.offset(self.len());
-        let firsts = self.bytes[rows].iter_mut().step_by(self.row_bytes.into());
-        for (first, number) in firsts.zip(numbers) {
-            *first = (number as u8) << 1 | *first & 1;
-        }
-    }
-
-    #[inline(always)]
-    fn push(&mut self, entry: &Entry) {
-        let end = self.offset(self.len());
-        self.widths.write(entry, &mut self.bytes[end..]);
-        self.count += 1;
-    }
-
+    /// The bytes of the rows, and of a word behind them.
     #[inline]
-    fn extend(&mut self, from: &Entries, part: Range<usize>) {
-        if self.widths != from.widths {
-            return from.range(part).for_each(|entry| self.push(&entry));
-        }
-        let rows = &from.bytes[from.offset(part.start)..from.offset(part.end)];
-        let end = self.offset(self.len());
-        self.bytes[end..][..rows.len()].copy_from_slice(rows);
-        self.count += part.len() as u8;
+    pub(super) fn len_bytes(self) -> usize {
+        self.offset(self.count.into()) + WORD_BYTES
     }
 
     #[inline(always)]
-    fn offset(&self, at: usize) -> usize {
+    fn offset(self, at: usize) -> usize {
         at * usize::from(self.row_bytes)
+    }
+
+    /// The entries in bytes that were written with this layout.
+    #[inline(always)]
+    pub(super) fn of(self, bytes: &[u8]) -> Entries<'_> {
+        let layout = self;
+        Entries { bytes, layout }
+    }
+
+    /// Lets `fill` write all rows.
+    #[inline]
+    pub(super) fn write(
+        self,
+        bytes: &mut [u8],
+        fill: impl FnOnce(&mut EntriesWriter<'_>),
+    ) -> Entries<'_> {
+        let mut rows = EntriesWriter {
+            bytes,
+            layout: self,
+            written: 0,
+        };
+        fill(&mut rows);
+        debug_assert_eq!(rows.written, usize::from(self.count));
+        self.of(bytes)
+    }
+}
+
+/// Writes the rows of a new leaf in order. Its layout must hold them.
+pub(super) struct EntriesWriter<'a> {
+    bytes: &'a mut [u8],
+    layout: EntriesLayout,
+    written: usize,
+}
+
+impl EntriesWriter<'_> {
+    #[inline(always)]
+    pub(super) fn push(&mut self, entry: &Entry) {
+        let row = &mut self.bytes[self.layout.offset(self.written)..];
+        self.layout.widths.write(entry, row);
+        self.written += 1;
+    }
+
+    /// Appends entries of another leaf, and adds `shift` to their key numbers.
+    #[inline]
+    pub(super) fn extend(&mut self, from: Entries<'_>, part: Range<usize>, shift: i8) {
+        let layout = self.layout;
+        let offset = |at| layout.offset(at);
+        let new = offset(self.written)..offset(self.written + part.len());
+        if self.layout.widths == from.layout.widths {
+            self.bytes[new.clone()]
+                .copy_from_slice(&from.bytes[offset(part.start)..offset(part.end)]);
+            self.written += part.len();
+        } else {
+            part.for_each(|at| self.push(&from.at(at)));
+        }
+        if shift != 0 {
+            for first in self.bytes[new].iter_mut().step_by(offset(1)) {
+                *first = first.wrapping_add_signed(shift << 1);
+            }
+        }
+    }
+}
+
+/// The entries of a leaf.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entries<'a> {
+    bytes: &'a [u8],
+    layout: EntriesLayout,
+}
+
+impl<'a> Entries<'a> {
+    #[inline]
+    pub(super) fn layout(self) -> EntriesLayout {
+        self.layout
     }
 
     /// The bytes from a row on.
     #[inline(always)]
-    fn row(&self, at: usize) -> &[u8] {
+    fn row(self, at: usize) -> &'a [u8] {
         assert!(at < self.len(), "a position behind the entries of a leaf");
-        &self.bytes[self.offset(at)..]
+        &self.bytes[self.layout.offset(at)..]
     }
 
     #[inline]
-    pub(super) fn len(&self) -> usize {
-        self.count.into()
+    pub(super) fn len(self) -> usize {
+        self.layout.count.into()
     }
 
     /// The entry at a position.
     #[inline(always)]
-    pub(super) fn at(&self, at: usize) -> Entry {
-        self.widths.read(self.row(at))
+    pub(super) fn at(self, at: usize) -> Entry {
+        self.layout.widths.read(self.row(at))
     }
 
     /// The key number of the entry at a position.
     #[inline(always)]
-    pub(super) fn key(&self, at: usize) -> u16 {
+    pub(super) fn key(self, at: usize) -> u16 {
         u16::from(self.row(at)[0] >> 1)
     }
 
     #[inline]
-    pub(super) fn range(&self, part: Range<usize>) -> impl DoubleEndedIterator<Item = Entry> {
-        part.map(|at| self.at(at))
+    pub(super) fn range(self, part: Range<usize>) -> impl DoubleEndedIterator<Item = Entry> {
+        part.map(move |at| self.at(at))
     }
 
     #[inline]
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = Entry> {
+    pub(super) fn iter(self) -> impl DoubleEndedIterator<Item = Entry> {
         self.range(0..self.len())
     }
 
     /// The key numbers of all entries.
     #[inline]
-    pub(super) fn keys(&self) -> impl Iterator<Item = u16> {
-        (0..self.len()).map(|at| self.key(at))
+    pub(super) fn keys(self) -> impl Iterator<Item = u16> {
+        (0..self.len()).map(move |at| self.key(at))
     }
 
     /// The first and the last byte that are read for the entry at a position, or at the end.
     #[inline]
-    pub(super) fn edges(&self, at: usize) -> [&u8; 2] {
-        let end = self.bytes.len().min(self.offset(at + 1) + WORD_BYTES);
-        [&self.bytes[self.offset(at)], &self.bytes[end - 1]]
-    }
-
-    pub(super) fn heap_bytes(&self) -> usize {
-        self.bytes.len()
+    pub(super) fn edges(self, at: usize) -> [&'a u8; 2] {
+        let end = self
+            .bytes
+            .len()
+            .min(self.layout.offset(at + 1) + WORD_BYTES);
+        [&self.bytes[self.layout.offset(at)], &self.bytes[end - 1]]
     }
 }
 
@@ -273,31 +274,43 @@ mod tests {
     #[test]
     fn entries_come_back_as_from_a_list() {
         let mut rng = SplitMix64::new(1);
-        let all = |entries: &Entries| Vec::from_iter(entries.iter());
         for bits_max in (0..=64).cycle().take(260) {
-            let (mut list, mut packed) = (Vec::<Entry>::new(), Entries::of(&[]));
+            let (mut list, mut layout) = (Vec::<Entry>::new(), EntriesLayout::default());
+            let mut bytes = Vec::new();
             for len in 1..=65 {
                 let (at, mut new) = (rng.below(len) as usize, entry(&mut rng, bits_max));
                 new.key = at as u16;
                 list[at..].iter_mut().for_each(|later| later.key += 1);
                 list.insert(at, new);
-                packed.renumber_keys(at, 1);
-                packed.insert(at, &new);
-                assert_eq!(all(&packed), list);
-                assert_eq!(all(&Entries::of(&list)), list);
+                let old = layout.of(&bytes);
+                layout = layout.with([new].iter());
+                bytes = written(layout, &list, |rows| {
+                    rows.extend(old, 0..at, 0);
+                    rows.push(&new);
+                    rows.extend(old, at..old.len(), 1);
+                });
 
                 let mut part = list[at..].to_vec();
                 part.iter_mut().for_each(|entry| entry.key -= new.key);
-                assert_eq!(all(&packed.part(at..list.len())), part);
-
-                let added = [at / 2, at, at, list.len()].map(|at| (at, entry(&mut rng, bits_max)));
-                let mut longer = list.clone();
-                for (at, entry) in added.into_iter().rev() {
-                    longer.insert(at, entry);
-                }
-                assert_eq!(all(&packed.with(&added)), longer);
+                written(layout.of_part(part.len()), &part, |rows| {
+                    rows.extend(layout.of(&bytes), at..list.len(), -(at as i8));
+                });
             }
         }
+    }
+
+    /// The bytes that `fill` writes, which must hold the expected entries.
+    fn written(
+        layout: EntriesLayout,
+        expected: &[Entry],
+        fill: impl FnOnce(&mut EntriesWriter<'_>),
+    ) -> Vec<u8> {
+        let mut bytes = vec![0xff; layout.len_bytes()];
+        assert_eq!(
+            Vec::from_iter(layout.write(&mut bytes, fill).iter()),
+            expected
+        );
+        bytes
     }
 
     #[test]
@@ -308,7 +321,8 @@ mod tests {
             Entry::new(rev(10_000_001), 0, 0, true),
             Entry::new(rev(4_000_000_000), 2, 60_000, false),
         ];
-        let bytes = [1, 2, 3].map(|len| Entries::of(&entries[..len]).heap_bytes() - WORD_BYTES);
+        let layouts = [1, 2, 3].map(|len| EntriesLayout::default().with(entries[..len].iter()));
+        let bytes = layouts.map(|layout| layout.len_bytes() - WORD_BYTES);
         assert_eq!(bytes, [5, 2 * 5, 3 * 11]);
     }
 }

@@ -195,13 +195,19 @@ impl Seps {
         self.rank_behind_prefix(key, rev)
     }
 
-    #[inline]
+    #[inline(always)]
     fn rank_behind_prefix(&self, key: &[u8], rev: Rev) -> usize {
         let wanted = Head::new(key, self.common, rev);
         let high = self.heads.partition_point(|&head| head <= wanted);
         if wanted.is_exact() || self.heads[..high].last() != Some(&wanted) {
             return high;
         }
+        self.rank_among_equal_heads(key, rev, high)
+    }
+
+    /// The rank of a position that has the same head as the separator before number `high`.
+    fn rank_among_equal_heads(&self, key: &[u8], rev: Rev, high: usize) -> usize {
+        let wanted = self.heads[high - 1];
         let low = self.heads[..high].partition_point(|&head| head < wanted);
         let sep = |at| self.get(at).expect("in range");
         partition_point(low..high, |at| sep(at).is_at_or_before(key, rev))
@@ -210,6 +216,7 @@ impl Seps {
 
 /// An inner node.
 #[derive(Debug)]
+#[repr(C)] // What a search reads before it knows its child lies together, behind the reference count.
 pub(super) struct Inner {
     pub(super) seps: Seps,
     /// One more than usual fits, for a node that is about to be split. They are part of the node, since

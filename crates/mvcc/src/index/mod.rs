@@ -2,8 +2,8 @@
 //!
 //! A path-copying B+tree over (key ascending, revision descending), with one entry per revision of
 //! a key. [`Tree::share`] costs nothing and what it returns never changes, so readers never wait. The
-//! writer adds most puts in place, where readers ignore them ([`recent`]). For any other
-//! write it copies each node that it touches once, and then edits it until the tree is shared again.
+//! writer adds most writes in place, where readers ignore them ([`recent`]). For any other it replaces
+//! the leaf. It copies each inner node above once, and then edits it until the tree is shared again.
 //!
 //! Every parent knows three things of each subtree: the number of entries, the number of live keys,
 //! and the newest revision at which a key was created or deleted. So the live keys of a range are
@@ -13,9 +13,9 @@
 //! Invariants (all verified by the `check` module in tests): entries are strictly ordered; the
 //! older entries of a key are removed before its newer ones, so a leaf that continues the history
 //! of a key always follows one that ends with it; the head of a key is in the leaf where its next
-//! entry will go. Summaries count the new keys that were added in place, also those that a reader's
-//! tree does not have ([`summary`]), but not such overwrites. In the writer's tree, each subtree with
-//! these is flagged, so that a compaction finds them.
+//! entry will go. Summaries count the keys that were created or deleted in place, also after a reader's
+//! tree was shared ([`summary`]), but not the entries of such overwrites. In the writer's tree, each subtree
+//! with these is flagged, so that a compaction finds them.
 //!
 //! The index knows no values, only revisions.
 
@@ -28,6 +28,7 @@ mod inner;
 mod key;
 mod leaf;
 mod leaf_keys;
+mod merge;
 mod path;
 mod prefetch;
 mod prune;
@@ -44,10 +45,12 @@ pub(crate) use build::Builder;
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
+use path::Located;
 pub(crate) use path::Path;
 pub use prefetch::PREFETCH_KEYS_MAX;
 pub(crate) use prefetch::Paths;
 pub(crate) use prune::PruneAt;
+use recent::Overwrite;
 pub use stats::IndexStats;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -100,31 +103,29 @@ impl Entry {
         Entry::new(rev, rev.main, 1, false)
     }
 
-    pub(crate) const fn rev(&self) -> Rev {
-        Rev::new(self.main, self.sub)
+    /// The entry of a put of a key whose newest entry is `head`.
+    fn after(head: Option<&Entry>, rev: Rev) -> Self {
+        match head {
+            Some(head) if !head.tombstone => Entry::new(rev, head.create, head.version + 1, false),
+            _ => Entry::first(rev),
+        }
     }
 
-    /// The entry of the `nth` write after this one, at `rev`, with no deletion in between.
-    fn overwritten(&self, rev: Rev, nth: usize) -> Entry {
-        Entry {
-            main: rev.main,
-            sub: rev.sub,
-            version: self.version + nth as i64,
-            ..*self
-        }
+    pub(crate) const fn rev(&self) -> Rev {
+        Rev::new(self.main, self.sub)
     }
 }
 
 /// A pointer to a node. Its kind is known without a load from the node.
 #[derive(Clone, Debug)]
 enum Node {
-    Leaf(Arc<Leaf>),
+    Leaf(Leaf),
     Inner(Arc<Inner>),
 }
 
 impl From<Leaf> for Node {
     fn from(leaf: Leaf) -> Node {
-        Node::Leaf(Arc::new(leaf))
+        Node::Leaf(leaf)
     }
 }
 
@@ -139,8 +140,16 @@ impl Node {
     #[inline]
     fn references(&self) -> usize {
         match self {
-            Node::Leaf(leaf) => Arc::strong_count(leaf),
+            Node::Leaf(leaf) => leaf.references(),
             Node::Inner(inner) => Arc::strong_count(inner),
+        }
+    }
+
+    #[inline(always)]
+    fn child(&self, at: usize) -> Option<&Child> {
+        match self {
+            Node::Leaf(_) => None,
+            Node::Inner(inner) => inner.children.get(at),
         }
     }
 
@@ -148,7 +157,7 @@ impl Node {
     #[inline]
     fn address(&self) -> usize {
         match self {
-            Node::Leaf(leaf) => Arc::as_ptr(leaf).addr(),
+            Node::Leaf(leaf) => leaf.address(),
             Node::Inner(inner) => Arc::as_ptr(inner).addr(),
         }
     }
@@ -162,7 +171,7 @@ impl Node {
 
     fn is_overwritten(&self) -> bool {
         match self {
-            Node::Leaf(leaf) => leaf.recent.all().overwrites().next().is_some(),
+            Node::Leaf(leaf) => leaf.recent().all().overwrites().next().is_some(),
             Node::Inner(inner) => inner.children.iter().any(|one| one.overwritten.is_set()),
         }
     }
@@ -208,7 +217,7 @@ impl Child {
 #[derive(Debug)]
 pub(crate) struct Tree {
     root: Child,
-    /// The revision of the last write. Later puts in its leaves are not part of this tree.
+    /// The revision of the last write. Later writes in its leaves are not part of this tree.
     newest: Rev,
     entries: u64,
 }
@@ -290,9 +299,9 @@ impl Tree {
             }
         };
         // The misses of the search overlap this way.
-        std::hint::black_box(leaf.keys.load());
+        std::hint::black_box(leaf.keys().load());
         let visible = wanted.min(self.newest);
-        let end = match leaf.keys.find(key) {
+        let end = match leaf.keys().find(key) {
             Ok(number) => match leaf.find(number, wanted, visible) {
                 Some(entry) => return Some(entry),
                 None => number + 1,
@@ -302,7 +311,7 @@ impl Tree {
                 None => above,
             },
         };
-        let leaf = match next.filter(|_| end == leaf.keys.len())? {
+        let leaf = match next.filter(|_| end == leaf.keys().len())? {
             Node::Leaf(leaf) => leaf,
             Node::Inner(inner) => inner.first_leaf(),
         };
@@ -315,42 +324,49 @@ impl Tree {
         self.find(key, i64::MAX).filter(|entry| !entry.tombstone)
     }
 
+    /// Like [`Tree::head`]. `guess` saves a search if it is right.
+    pub(crate) fn head_by(&self, key: &[u8], guess: Option<Path>) -> Option<Entry> {
+        let Some(Located { path, leaf, .. }) = self.confirm(key, guess) else {
+            return self.head(key);
+        };
+        let head = leaf.head(path.place(), key, self.newest);
+        head.filter(|entry| !entry.tombstone)
+    }
+
+    #[inline(always)]
+    fn confirm(&self, key: &[u8], guess: Option<Path>) -> Option<Located<'_>> {
+        guess?.confirmed(&self.root, key)
+    }
+
     /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
     /// `guess` saves a search if it is right.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Entry {
-        if let Some(entry) = self.put_in_place(key, rev, guess) {
-            (self.newest, self.entries) = (rev, self.entries + 1);
+        let located = self.locate(key, guess);
+        let in_place = located.and_then(|at| match at.path.place() {
+            Ok(_) => self.overwrite_in_place(at, rev, false),
+            Err(above) => at.leaf.add_key(above, key, rev).inspect(|entry| {
+                self.update_summaries(at.path, |sum| sum.add_entry(entry, true));
+            }),
+        });
+        if let Some(entry) = in_place {
+            self.count_write(rev);
             return entry;
         }
-        self.write(key, rev, |head| match head {
-            Some(head) if !head.tombstone => Entry::new(rev, head.create, head.version + 1, false),
-            _ => Entry::first(rev),
+        self.write(key, rev, located.map(|at| at.path), |head| {
+            Entry::after(head, rev)
         })
     }
 
-    /// Adds a put to its leaf, and updates the path to it. `None` is always safe: the leaf is copied then.
-    fn put_in_place(&self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Entry> {
-        let guessed = guess.and_then(|path| path.confirmed(&self.root, key));
-        let (path, end) = guessed.or_else(|| Path::to(&self.root, key))?;
-        let Node::Leaf(leaf) = &end.node else {
-            return None;
-        };
-        let subtrees = path.follow(&self.root);
-        match path.place() {
-            Ok(number) => leaf.overwrite(number, rev).inspect(|_| {
-                if !end.overwritten.is_set() {
-                    subtrees.for_each(|child| child.overwritten.set());
-                }
-            }),
-            Err(above) => leaf.add_key(above, key, rev).inspect(|entry| {
-                subtrees.for_each(|child| child.sum.update(|sum| sum.add_entry(entry, true)));
-            }),
+    /// Writes a tombstone for `key`, which must be alive. `guess` saves a search if it is right.
+    pub(crate) fn delete(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) {
+        let located = self.locate(key, guess);
+        if let Some(at) = located
+            && self.overwrite_in_place(at, rev, true).is_some()
+        {
+            self.update_summaries(at.path, |sum| sum.delete_key(rev));
+            return self.count_write(rev);
         }
-    }
-
-    /// Writes a tombstone for `key`, which must be alive.
-    pub(crate) fn delete(&mut self, key: &[u8], rev: Rev) {
-        self.write(key, rev, |head| {
+        self.write(key, rev, located.map(|at| at.path), |head| {
             assert!(
                 head.is_some_and(|head| !head.tombstone),
                 "tombstone at {rev} for a key that is not alive"
@@ -361,12 +377,74 @@ impl Tree {
 
     /// Writes an entry of `key` that the caller has validated, above all revisions in the tree.
     pub(crate) fn set(&mut self, key: &[u8], rev: Rev, entry: Entry) {
-        self.write(key, rev, |_| entry);
+        self.write(key, rev, None, |_| entry);
     }
 
-    fn write(&mut self, key: &[u8], rev: Rev, make: impl FnOnce(Option<&Entry>) -> Entry) -> Entry {
-        let written = write(&mut self.root, key, make);
+    /// Like [`Tree::set`], with the entry that `judge` makes of the newest one of `key`, tombstones included.
+    /// It searches once, and adds a usual put or deletion in place.
+    pub(crate) fn set_judged<E>(
+        &mut self,
+        key: &[u8],
+        judge: impl FnOnce(Option<&Entry>) -> Result<Entry, E>,
+    ) -> Result<(), E> {
+        let (path, head) = match Path::to(&self.root, key) {
+            Some(at) => (Some(at.path), at.leaf.head(at.path.place(), key, Rev::MAX)),
+            None => (None, self.find(key, i64::MAX)),
+        };
+        let entry = judge(head.as_ref())?;
+        if entry == Entry::after(head.as_ref(), entry.rev()) {
+            self.put(key, entry.rev(), path);
+        } else if entry.tombstone && head.is_some_and(|head| !head.tombstone) {
+            self.delete(key, entry.rev(), path);
+        } else {
+            self.write(key, entry.rev(), path, |_| entry);
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn locate(&self, key: &[u8], guess: Option<Path>) -> Option<Located<'_>> {
+        self.confirm(key, guess)
+            .or_else(|| Path::to(&self.root, key))
+    }
+
+    /// Adds an overwrite to its leaf, and flags the path to it. `None` is always safe: the leaf is copied then.
+    #[inline(always)]
+    fn overwrite_in_place(&self, at: Located<'_>, rev: Rev, tombstone: bool) -> Option<Entry> {
+        let key = at.path.place().ok()? as u16;
+        let entry = at.leaf.overwrite(Overwrite {
+            rev,
+            key,
+            tombstone,
+        })?;
+        if !at.end.overwritten.is_set() {
+            let subtrees = at.path.follow(&self.root);
+            subtrees.for_each(|child| child.overwritten.set());
+        }
+        Some(entry)
+    }
+
+    #[inline]
+    fn update_summaries(&self, path: Path, change: impl Fn(&mut Summary)) {
+        path.follow(&self.root)
+            .for_each(|child| child.sum.update(&change));
+    }
+
+    #[inline]
+    fn count_write(&mut self, rev: Rev) {
         (self.newest, self.entries) = (rev, self.entries + 1);
+    }
+
+    /// Writes by copying. `path` must be right, if there is one.
+    fn write(
+        &mut self,
+        key: &[u8],
+        rev: Rev,
+        path: Option<Path>,
+        make: impl FnOnce(Option<&Entry>) -> Entry,
+    ) -> Entry {
+        let written = write(&mut self.root, key, path.unwrap_or_default(), make);
+        self.count_write(rev);
         if let Some((sep, right)) = written.split {
             let left = std::mem::replace(&mut self.root, right.clone());
             let seps = std::iter::once(sep.as_ref());
@@ -376,22 +454,25 @@ impl Tree {
     }
 }
 
-/// Inserts a new head of `key` into the subtree.
-fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Entry) -> Written {
+/// Inserts a new head of `key` into the subtree. It is searched from where `path` ends.
+fn write(
+    child: &mut Child,
+    key: &[u8],
+    mut path: Path,
+    make: impl FnOnce(Option<&Entry>) -> Entry,
+) -> Written {
     match &mut child.node {
         Node::Leaf(leaf) => {
-            let leaf = Arc::make_mut(leaf);
-            leaf.merge_recent();
-            let (mut entry, mut was_live) = (None, false);
-            leaf.insert(key, |head| {
-                was_live = head.is_some_and(|head| !head.tombstone);
-                *entry.insert(make(head))
-            });
-            let entry = entry.expect("made above");
+            let place = leaf.keys().find(key);
+            let head = leaf.head(place, key, Rev::MAX);
+            let was_live = head.is_some_and(|head| !head.tombstone);
+            let entry = make(head.as_ref());
+            *leaf = leaf.with_head(place, key, entry);
             if leaf.is_too_large() {
-                let right = leaf.split(key);
-                let left_end = leaf.key_of(leaf.entries.len() - 1);
-                let sep = Sep::between(left_end, right.key_of(0), right.entries.at(0).rev());
+                let right;
+                (*leaf, right) = leaf.split(key);
+                let left_end = leaf.key_of(leaf.entries().len() - 1);
+                let sep = Sep::between(left_end, right.key_of(0), right.entries().at(0).rev());
                 let split = Some((sep, Child::new(right)));
                 child.summarize();
                 return Written { entry, split };
@@ -399,15 +480,16 @@ fn write(child: &mut Child, key: &[u8], make: impl FnOnce(Option<&Entry>) -> Ent
             child.sum.update(|sum| {
                 sum.live -= u64::from(was_live);
                 sum.add_entry(&entry, true);
-                sum.entries = leaf.entries.len() as u64;
+                sum.entries = leaf.entries().len() as u64;
             });
             Written { entry, split: None }
         }
         Node::Inner(inner) => {
             let inner = Arc::make_mut(inner);
-            let at = inner.child_of_head(key);
+            let at = path.pop_front().unwrap_or_else(|| inner.child_of_head(key));
+            debug_assert_eq!(at, inner.child_of_head(key));
             let before = inner.children[at].sum.get();
-            let Written { entry, split } = write(&mut inner.children[at], key, make);
+            let Written { entry, split } = write(&mut inner.children[at], key, path, make);
             let Some((sep, right)) = split else {
                 let after = inner.children[at].sum.get();
                 child.sum.update(|sum| {

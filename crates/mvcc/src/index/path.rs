@@ -1,69 +1,84 @@
 //! The place of a key in the index, as the child that is taken on each level.
 //!
-//! A put follows it to its leaf, and again to update the subtrees above. A path from before a write is
-//! only a guess, and is confirmed before it is used.
+//! A write follows it to its leaf, and again to update or copy the subtrees above. A path from before a
+//! write is only a guess, and is confirmed before it is used.
 
-use super::{Child, INNER_CHILDREN_MAX, Node};
+use super::{Child, INNER_CHILDREN_MAX, Leaf, Node};
 
 /// Bits of a path for each inner node.
 const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
+const TURNS_MAX: u8 = (u64::BITS / TURN_BITS) as u8;
 
 /// Where the head of a key was, or would have been.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Path {
     /// The child that is taken on each level, that of the root in the lowest bits.
     turns: u64,
+    /// The number of turns.
+    len: u8,
     /// The number of the first key of the leaf that is not below the key.
     number: u16,
     is_found: bool,
 }
 
+/// A path that leads to its key, and where it ends.
+#[derive(Clone, Copy)]
+pub(super) struct Located<'a> {
+    pub(super) path: Path,
+    pub(super) end: &'a Child,
+    pub(super) leaf: &'a Leaf,
+}
+
 impl Path {
-    /// Searches the path to `key` and its last subtree. `None` if a path cannot be that long.
+    /// Searches the path to `key`. `None` if a path cannot be that long.
     #[inline]
-    pub(super) fn to<'a>(root: &'a Child, key: &[u8]) -> Option<(Path, &'a Child)> {
-        let (mut path, mut child) = (Path::default(), root);
-        for level in 0..u64::BITS / TURN_BITS {
-            match &child.node {
+    pub(super) fn to<'a>(root: &'a Child, key: &[u8]) -> Option<Located<'a>> {
+        let (mut path, mut end) = (Path::default(), root);
+        for _ in 0..TURNS_MAX {
+            match &end.node {
                 Node::Inner(inner) => {
                     let turn = inner.child_of_head(key);
-                    path.set_turn(level, turn);
-                    child = &inner.children[turn];
+                    path.push(turn);
+                    end = &inner.children[turn];
                 }
                 Node::Leaf(leaf) => {
-                    path.set_place(leaf.keys.find(key));
-                    return Some((path, child));
+                    // The misses of the search overlap this way.
+                    std::hint::black_box(leaf.keys().load());
+                    path.set_place(leaf.keys().find(key));
+                    return Some(Located { path, end, leaf });
                 }
             }
         }
         None
     }
 
-    /// This path and its last subtree, if it certainly leads to `key`.
-    #[inline]
-    pub(super) fn confirmed<'a>(self, root: &'a Child, key: &[u8]) -> Option<(Path, &'a Child)> {
-        let end = self.follow(root).last()?;
+    /// This path, if it certainly leads to `key`.
+    #[inline(always)]
+    pub(super) fn confirmed<'a>(self, root: &'a Child, key: &[u8]) -> Option<Located<'a>> {
+        let (path, end) = (self, self.end(root)?);
         let Node::Leaf(leaf) = &end.node else {
             return None;
         };
         let is_right = match self.place() {
             Ok(number) => leaf.has_head(number, key),
-            Err(above) => leaf.keys.has_gap_at(above, key),
+            Err(above) => leaf.keys().has_gap_at(above, key),
         };
-        is_right.then_some((self, end))
+        is_right.then_some(Located { path, end, leaf })
+    }
+
+    /// Its last subtree, if the tree has that.
+    #[inline(always)]
+    pub(super) fn end(mut self, mut child: &Child) -> Option<&Child> {
+        while let Some(turn) = self.pop_front() {
+            child = child.node.child(turn)?;
+        }
+        Some(child)
     }
 
     /// The subtrees on it, from the root on, as far as the tree has them.
     #[inline]
     pub(super) fn follow(mut self, root: &Child) -> impl Iterator<Item = &Child> {
-        std::iter::successors(Some(root), move |child| {
-            let Node::Inner(inner) = &child.node else {
-                return None;
-            };
-            let turn = self.turns as usize % (1 << TURN_BITS);
-            self.turns >>= TURN_BITS;
-            inner.children.get(turn)
-        })
+        std::iter::successors(Some(root), move |child| child.node.child(self.pop_front()?))
     }
 
     /// The number of the key in its leaf, or as an error that of the first key above it.
@@ -77,10 +92,22 @@ impl Path {
         }
     }
 
-    /// Sets the child that is taken on a level, unless a path cannot be that long.
+    /// Adds the child that is taken on the next level, unless a path cannot be that long.
     #[inline]
-    pub(super) fn set_turn(&mut self, level: u32, turn: usize) {
-        self.turns |= (turn as u64).unbounded_shl(level * TURN_BITS);
+    pub(super) fn push(&mut self, turn: usize) {
+        if self.len < TURNS_MAX {
+            self.turns |= (turn as u64) << (u32::from(self.len) * TURN_BITS);
+            self.len += 1;
+        }
+    }
+
+    /// Removes the first turn, which leaves the path from that child on.
+    #[inline(always)]
+    pub(super) fn pop_front(&mut self) -> Option<usize> {
+        self.len = self.len.checked_sub(1)?;
+        let turn = self.turns as usize % (1 << TURN_BITS);
+        self.turns >>= TURN_BITS;
+        Some(turn)
     }
 
     #[inline]

@@ -26,12 +26,23 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
-    /// The path that was probably found for this key. Keys are asked for in their order, but not all.
+    /// The path that was probably found for this key. Keys are written in their order, but not all.
     #[inline]
     pub(crate) fn take(&mut self, key: &[u8]) -> Option<Path> {
-        let at = self.left.clone().find(|at| self.marks[*at] == mark(key))?;
+        let at = self.position(key)?;
         self.left.start = at + 1;
         Some(self.paths[at])
+    }
+
+    /// The same for a read, which leaves it for the write.
+    #[inline]
+    pub(crate) fn peek(&self, key: &[u8]) -> Option<Path> {
+        Some(self.paths[self.position(key)?])
+    }
+
+    #[inline]
+    fn position(&self, key: &[u8]) -> Option<usize> {
+        self.left.clone().find(|at| self.marks[*at] == mark(key))
     }
 }
 
@@ -62,17 +73,15 @@ impl Tree {
 
     fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {
         let children = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
-        let mut level = 0;
         // All leaves have the same depth.
         while let Node::Inner(_) = &children[0].node {
             for ((child, key), path) in children.iter_mut().zip(keys).zip(&mut *paths) {
                 if let Node::Inner(inner) = &child.node {
                     let turn = inner.seps.guess_rank(key);
-                    path.set_turn(level, turn);
+                    path.push(turn);
                     *child = &inner.children[turn];
                 }
             }
-            level += 1;
             load_nodes(children);
         }
         load_heads(children, keys, paths);
@@ -88,7 +97,7 @@ fn load_nodes(children: &[&Child]) {
     load(children, |child| child.node.references());
     load(children, |child| match &child.node {
         Node::Inner(inner) => inner.children.len() ^ inner.seps.load_heads(),
-        Node::Leaf(leaf) => leaf.keys.len() ^ leaf.entries.len() ^ leaf.recent.load(),
+        Node::Leaf(leaf) => leaf.len(),
     });
 }
 
@@ -98,13 +107,16 @@ fn load_heads(children: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
         Node::Inner(_) => None,
         Node::Leaf(leaf) => Some(leaf),
     });
-    // As for the nodes, the first load from each page comes before the others.
-    load_edges(leaves.clone().map(|leaf| leaf.keys.edges()));
-    black_box(leaves.clone().fold(0, |sum, leaf| sum ^ leaf.keys.load()));
+    black_box(
+        leaves
+            .clone()
+            .fold(0, |sum, leaf| sum ^ leaf.recent().load()),
+    );
+    black_box(leaves.clone().fold(0, |sum, leaf| sum ^ leaf.keys().load()));
     load_edges(leaves.zip(keys).zip(paths).map(|((leaf, key), path)| {
-        let place = leaf.keys.find(key);
+        let place = leaf.keys().find(key);
         path.set_place(place);
-        leaf.entries
+        leaf.entries()
             .edges(leaf.start_of(place.unwrap_or_else(|above| above)))
     }));
 }

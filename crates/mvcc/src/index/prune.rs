@@ -124,8 +124,8 @@ impl Prune {
     ) -> Change {
         if !child.has_superseded() {
             let last = match &child.node {
-                Node::Leaf(leaf) => leaf.entries.iter().next_back(),
-                Node::Inner(inner) => inner.last_leaf().entries.iter().next_back(),
+                Node::Leaf(leaf) => leaf.entries().iter().next_back(),
+                Node::Inner(inner) => inner.last_leaf().entries().iter().next_back(),
             };
             self.found = last.is_some_and(|entry| entry.main <= self.at);
             self.looked += 1;
@@ -172,12 +172,12 @@ impl Prune {
         upper: Option<SepRef<'_>>,
     ) -> Change {
         let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
-        let len = leaf.entries.len();
+        let len = leaf.entries().len();
         self.looked += len - start;
         let mut current = leaf.key_number_before(start);
         let mut kept = Vec::with_capacity(len);
-        kept.extend(leaf.entries.range(0..start));
-        for entry in leaf.entries.range(start..len) {
+        kept.extend(leaf.entries().range(0..start));
+        for entry in leaf.entries().range(start..len) {
             if current != Some(entry.key) {
                 current = Some(entry.key);
                 self.found = false;
@@ -194,8 +194,8 @@ impl Prune {
         if kept.len() == len {
             return Change::None;
         }
-        let continues = leaf.continues && first.key == 0;
-        let keys: Vec<_> = (0..leaf.keys.len()).map(|at| leaf.keys.get(at)).collect();
+        let continues = leaf.continues() && first.key == 0;
+        let keys = Vec::from_iter(leaf.keys().iter());
         Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
     }
 
@@ -210,8 +210,8 @@ impl Prune {
         if !entry.tombstone || entry.main == self.at {
             return true;
         }
-        let key = leaf.keys.get(entry.key as usize);
-        let goes_on = entry.key as usize == leaf.keys.len() - 1
+        let key = leaf.keys().get(entry.key as usize);
+        let goes_on = entry.key as usize == leaf.keys().len() - 1
             && upper.is_some_and(|upper| upper.is_inside_key() && key.cmp_bytes(upper.key).is_eq());
         if goes_on {
             self.tombstones.push((key.to_vec(), entry.rev()));
@@ -226,18 +226,18 @@ fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
         Node::Leaf(leaf) => {
             let leaf = leaf.as_of(Rev::MAX);
             let at = leaf.lower_bound(key, rev);
-            let mut kept = Vec::from_iter(leaf.entries.iter());
+            let mut kept = Vec::from_iter(leaf.entries().iter());
             let entry = kept.get(at);
             assert!(
                 entry.is_some_and(|entry| entry.rev() == rev),
                 "tombstone {rev} is missing in the index; found {entry:?} in its place"
             );
-            if leaf.entries.len() == 1 {
+            if leaf.entries().len() == 1 {
                 return Change::Gone;
             }
             kept.remove(at);
-            let keys: Vec<_> = (0..leaf.keys.len()).map(|at| leaf.keys.get(at)).collect();
-            let continues = leaf.continues && kept[0].key == 0;
+            let keys = Vec::from_iter(leaf.keys().iter());
+            let continues = leaf.continues() && kept[0].key == 0;
             Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
         }
         Node::Inner(inner) => {
@@ -304,7 +304,7 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
     let node = match (&left.node, &right.node) {
         (Node::Leaf(left), Node::Leaf(right)) => {
             let entries = left.len() + right.len();
-            let key_bytes = left.keys.full_len() + right.keys.full_len();
+            let key_bytes = left.keys().full_len() + right.keys().full_len();
             if !fits(entries, LEAF_ENTRIES_MAX) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
                 return None;
             }

@@ -1,48 +1,71 @@
-//! The most recent puts of a leaf, which are added in place.
+//! The most recent writes of a leaf, which are added in place.
 //!
-//! An overwrite of a live key follows from the entry before it but for its revision, and a new key
+//! A put or a deletion of a live key follows from the entry before it but for its revision, and a new key
 //! follows from its revision and its bytes. So the writer stores only these, in a few words of the
 //! leaf, although readers share the leaf: nothing is copied, allocated or freed. When the words are used
-//! up, the leaf is copied with these puts as entries.
+//! up, the leaf is copied with these writes as entries.
 //!
 //! ```text
-//! overwrite: main u48 | sub u8 | number of the key u8
-//! new key:   main u48 | sub u8 | 128 + length u8, then in whole words: position u8 | rest of the key
+//! overwrite: main u32 | sub u24 | 64 if it deletes + number of the key u8
+//! new key:   main u32 | sub u24 | 128 + length u8, then in whole words: position u8 | rest of the key
 //! ```
-//! Invariants: words are filled in order of revision and never change. A tree sees only the puts up to
+//! `main` is one for the leaf's base revision, which is renewed by a copy.
+//!
+//! Invariants: words are filled in order of revision and never change. A tree sees only the writes up to
 //! its own newest revision. These were written before it was shared, so no ordering of memory is needed;
-//! at the first later one it stops, whether that is visible yet or not. A new key is here only once.
+//! at the first later one it stops, whether that is visible yet or not. A new key is here only once, and
+//! no write of a key follows its tombstone.
 
-use super::LEAF_ENTRIES_MAX;
+use super::{Entry, LEAF_ENTRIES_MAX};
 use std::ops::Deref;
-use std::sync::atomic::{AtomicU64, Ordering};
-use tenet_base::cache_lines::lines;
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tenet_store::Rev;
 
 /// The words of a leaf. Unit tests use few, as they use small leaves.
-const WORDS: usize = if cfg!(test) { 7 } else { 16 };
+const WORDS: usize = if cfg!(test) { 7 } else { 24 };
 const WORD_BYTES: usize = size_of::<u64>();
+/// The most writes of a leaf, and the bytes that they have together.
+pub(super) const WRITES_MAX: usize = WORDS;
+pub(super) const RECENT_BYTES: usize = WORDS * WORD_BYTES;
 /// The most bytes that can follow the first word of a new key.
-const TAIL_BYTES_MAX: usize = (WORDS - 1) * WORD_BYTES;
-/// The bit in the last byte of a put's first word that marks a new key.
+const TAIL_BYTES_MAX: usize = if cfg!(test) { 6 } else { 15 } * WORD_BYTES;
+/// The bit in the last byte of a write's first word that marks a new key.
 const NEW_KEY: u8 = 1 << 7;
+/// Without that, the bit that marks a tombstone.
+const TOMBSTONE: u8 = 1 << 6;
 
-const _: () = assert!(LEAF_ENTRIES_MAX < NEW_KEY as usize);
+const _: () = assert!(LEAF_ENTRIES_MAX <= TOMBSTONE as usize);
 const _: () = assert!(TAIL_BYTES_MAX <= NEW_KEY as usize);
 
-/// A put that was added in place.
+/// A write that was added in place.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Put<'a> {
+pub(super) enum Write<'a> {
     Overwrite(Overwrite),
     NewKey(NewKey<'a>),
 }
 
-/// A new revision of a live key.
+/// A new revision of a live key: a put or a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Overwrite {
     pub(super) rev: Rev,
     /// The number of the key in the leaf.
     pub(super) key: u16,
+    pub(super) tombstone: bool,
+}
+
+impl Overwrite {
+    /// Its entry, if it is the `nth` write after `head`.
+    #[inline]
+    pub(super) fn entry(self, head: &Entry, nth: usize) -> Entry {
+        let entry = match self.tombstone {
+            true => Entry::new(self.rev, 0, 0, true),
+            false => Entry::new(self.rev, head.create, head.version + nth as i64, false),
+        };
+        Entry {
+            key: self.key,
+            ..entry
+        }
+    }
 }
 
 /// The first revision of a key that is not among the keys of the leaf.
@@ -94,72 +117,189 @@ impl Deref for Rest {
     }
 }
 
-/// The first word of a put; `None` if the revision does not fit. Never zero, since revisions begin above it.
-#[inline]
-fn first_word(rev: Rev, last_byte: u8) -> Option<u64> {
-    let main = u64::try_from(rev.main).ok();
-    let main = main.filter(|main| (1..1 << 48).contains(main))?;
-    let sub = u8::try_from(rev.sub).ok()?;
-    Some(main << 16 | u64::from(sub) << 8 | u64::from(last_byte))
-}
-
 /// The words that follow the first one of a new key.
 #[inline]
 fn tail_words(rest_bytes: usize) -> usize {
     (1 + rest_bytes).div_ceil(WORD_BYTES)
 }
 
-/// The puts of a leaf that are not among its entries.
+/// The writes of a leaf that are not among its entries.
 #[derive(Debug, Default)]
-pub(super) struct Recent([AtomicU64; WORDS]);
+#[repr(C)] // What every search reads comes first.
+pub(super) struct Recent {
+    base: i64,
+    /// The [`bit`] of each key that was overwritten, or has a new key before it. A search for any other
+    /// reads no word. A reader may see bits of later writes.
+    touched: AtomicU64,
+    /// The number of writes, and of their words. Only for the writer.
+    writes: AtomicU8,
+    used_words: AtomicU8,
+    words: [AtomicU64; WORDS],
+}
+
+/// The bit for a key number. The position behind the last key of a full leaf shares that of the first.
+#[inline]
+fn bit(number: usize) -> u64 {
+    1u64.rotate_left(number as u32)
+}
 
 impl Recent {
+    /// Space for writes from main revision `base` on.
+    #[inline]
+    pub(super) fn new(base: i64) -> Recent {
+        Recent {
+            base,
+            ..Recent::default()
+        }
+    }
+
+    /// The number of writes, for the writer.
+    #[inline]
+    pub(super) fn len(&self) -> usize {
+        self.writes.load(Ordering::Relaxed).into()
+    }
+
+    pub(super) fn base(&self) -> i64 {
+        self.base
+    }
+
     /// Those up to revision `newest`, oldest first.
     #[inline]
-    pub(super) fn up_to(&self, newest: Rev) -> Puts<'_> {
-        let words = &self.0;
-        Puts { words, newest }
+    pub(super) fn up_to(&self, newest: Rev) -> Writes<'_> {
+        let (base, words) = (self.base, &self.words);
+        Writes {
+            base,
+            words,
+            newest,
+        }
     }
 
     /// All of them, for the writer.
     #[inline]
-    pub(super) fn all(&self) -> Puts<'_> {
+    pub(super) fn all(&self) -> Writes<'_> {
         self.up_to(Rev::MAX)
     }
 
-    /// Loads the words into the cache. The result has no meaning.
+    /// The last overwrite of key number `key` up to revision `newest`, and how many there are.
+    #[inline]
+    pub(super) fn last_overwrite(&self, key: u16, newest: Rev) -> Option<(Overwrite, usize)> {
+        if !self.is_touched(key.into()) {
+            return None;
+        }
+        let later = self.up_to(newest).overwrites();
+        later.filter(|one| one.key == key).zip(1..).last()
+    }
+
+    /// The revision of the new key with this position and rest, if that is at most `newest`.
+    #[inline]
+    pub(super) fn find_new_key(&self, position: usize, rest: &[u8], newest: Rev) -> Option<Rev> {
+        if !self.is_touched(position) {
+            return None;
+        }
+        let mut all = self.up_to(newest).new_keys();
+        let found = all.find(|new| new.position() == position && *new.rest() == *rest);
+        found.map(|new| new.rev)
+    }
+
+    #[inline]
+    fn is_touched(&self, number: usize) -> bool {
+        self.touched.load(Ordering::Relaxed) & bit(number) != 0
+    }
+
+    /// Adds an overwrite. `None` if it does not fit. Only the writer may call it.
+    #[inline]
+    pub(super) fn add_overwrite(&self, new: Overwrite) -> Option<()> {
+        debug_assert!(usize::from(new.key) < LEAF_ENTRIES_MAX);
+        let last_byte = new.key as u8 | if new.tombstone { TOMBSTONE } else { 0 };
+        self.add(new.key.into(), self.first_word(new.rev, last_byte)?, &[])
+    }
+
+    /// Adds a new key. `None` if it does not fit. Only the writer may call it.
+    #[inline]
+    pub(super) fn add_new_key(&self, rev: Rev, position: usize, rest: &[u8]) -> Option<()> {
+        debug_assert!(position <= LEAF_ENTRIES_MAX);
+        let mut tail = [0; TAIL_BYTES_MAX];
+        tail[0] = position as u8;
+        tail[1..].get_mut(..rest.len())?.copy_from_slice(rest);
+        let first = self.first_word(rev, NEW_KEY + rest.len() as u8)?;
+        self.add(
+            position,
+            first,
+            &tail.as_chunks().0[..tail_words(rest.len())],
+        )
+    }
+
+    /// The first word of a write, which is never zero. `None` if the revision does not fit.
+    #[inline]
+    fn first_word(&self, rev: Rev, last_byte: u8) -> Option<u64> {
+        let distance = u32::try_from(rev.main.checked_sub(self.base)?).ok()?;
+        let (main, sub) = (distance.checked_add(1)?, rev.sub.checked_mul(1 << 8)?);
+        Some(u64::from(main) << 32 | u64::from(sub) | u64::from(last_byte))
+    }
+
+    /// There is one writer, so nothing has to be changed atomically.
+    #[inline(always)]
+    fn add(&self, number: usize, first: u64, tail: &[[u8; WORD_BYTES]]) -> Option<()> {
+        let start = usize::from(self.used_words.load(Ordering::Relaxed));
+        let end = start + 1 + tail.len();
+        let free = self.words.get(start..end)?;
+        for (word, bytes) in free[1..].iter().zip(tail) {
+            word.store(u64::from_le_bytes(*bytes), Ordering::Relaxed);
+        }
+        free[0].store(first, Ordering::Relaxed);
+        let touched = self.touched.load(Ordering::Relaxed) | bit(number);
+        self.touched.store(touched, Ordering::Relaxed);
+        self.writes.store(self.len() as u8 + 1, Ordering::Relaxed);
+        self.used_words.store(end as u8, Ordering::Relaxed);
+        Some(())
+    }
+
+    /// Loads the words up to the first free one into the cache. The result has no meaning.
+    #[inline]
     pub(super) fn load(&self) -> usize {
-        let words = lines(&self.0).chain(self.0.last());
-        words.fold(0, |sum, word| sum ^ word.load(Ordering::Relaxed) as usize)
+        let free = usize::from(self.used_words.load(Ordering::Relaxed)).min(WORDS - 1);
+        // Their number is fixed, since the end of a loop would be mispredicted.
+        let words =
+            [0, free / 3, 2 * free / 3, free].map(|at| self.words[at].load(Ordering::Relaxed));
+        words.iter().fold(0, |sum, word| sum ^ *word as usize)
     }
 }
 
-/// Reads puts in order. The writer adds the next one where [`Recent::all`] has ended.
+/// Reads writes in order.
 #[derive(Debug)]
-pub(super) struct Puts<'a> {
+pub(super) struct Writes<'a> {
+    base: i64,
     words: &'a [AtomicU64],
     newest: Rev,
 }
 
-impl<'a> Iterator for Puts<'a> {
-    type Item = Put<'a>;
+impl<'a> Iterator for Writes<'a> {
+    type Item = Write<'a>;
 
     #[inline]
-    fn next(&mut self) -> Option<Put<'a>> {
+    fn next(&mut self) -> Option<Write<'a>> {
         let (first, behind) = self.words.split_first()?;
         let word = first.load(Ordering::Relaxed);
-        let rev = Rev::new((word >> 16) as i64, u32::from((word >> 8) as u8));
-        if word == 0 || rev > self.newest {
+        let distance = (word >> 32).checked_sub(1)?;
+        let rev = Rev::new(self.base + distance as i64, word as u32 >> 8);
+        if rev > self.newest {
             return None;
         }
         let Some(rest_bytes) = (word as u8).checked_sub(NEW_KEY) else {
             self.words = behind;
-            let key = u16::from(word as u8);
-            return Some(Put::Overwrite(Overwrite { rev, key }));
+            let (key, tombstone) = (
+                u16::from(word as u8 & !TOMBSTONE),
+                word as u8 & TOMBSTONE != 0,
+            );
+            return Some(Write::Overwrite(Overwrite {
+                rev,
+                key,
+                tombstone,
+            }));
         };
         let tail;
         (tail, self.words) = behind.split_at(tail_words(rest_bytes.into()));
-        Some(Put::NewKey(NewKey {
+        Some(Write::NewKey(NewKey {
             rev,
             rest_bytes,
             tail,
@@ -167,47 +307,21 @@ impl<'a> Iterator for Puts<'a> {
     }
 }
 
-impl<'a> Puts<'a> {
+impl<'a> Writes<'a> {
     #[inline]
     pub(super) fn overwrites(self) -> impl Iterator<Item = Overwrite> + 'a {
-        self.filter_map(|put| match put {
-            Put::Overwrite(overwrite) => Some(overwrite),
-            Put::NewKey(_) => None,
+        self.filter_map(|write| match write {
+            Write::Overwrite(overwrite) => Some(overwrite),
+            Write::NewKey(_) => None,
         })
     }
 
     #[inline]
     pub(super) fn new_keys(self) -> impl Iterator<Item = NewKey<'a>> {
-        self.filter_map(|put| match put {
-            Put::Overwrite(_) => None,
-            Put::NewKey(key) => Some(key),
+        self.filter_map(|write| match write {
+            Write::Overwrite(_) => None,
+            Write::NewKey(key) => Some(key),
         })
-    }
-
-    /// Adds an overwrite of key number `key`. `None` if it does not fit.
-    #[inline]
-    pub(super) fn add_overwrite(mut self, rev: Rev, key: u16) -> Option<()> {
-        debug_assert!(self.next().is_none() && usize::from(key) < LEAF_ENTRIES_MAX);
-        let (free, word) = self.words.first().zip(first_word(rev, key as u8))?;
-        free.store(word, Ordering::Relaxed);
-        Some(())
-    }
-
-    /// Adds a new key. `None` if it does not fit.
-    #[inline]
-    pub(super) fn add_new_key(mut self, rev: Rev, position: usize, rest: &[u8]) -> Option<()> {
-        debug_assert!(self.next().is_none() && position <= LEAF_ENTRIES_MAX);
-        let (first, behind) = self.words.split_first()?;
-        let free = behind.get(..tail_words(rest.len()))?;
-        let word = first_word(rev, NEW_KEY + rest.len() as u8)?;
-        let mut tail = [0; TAIL_BYTES_MAX];
-        tail[0] = position as u8;
-        tail[1..][..rest.len()].copy_from_slice(rest);
-        for (word, bytes) in free.iter().zip(tail.as_chunks().0) {
-            word.store(u64::from_le_bytes(*bytes), Ordering::Relaxed);
-        }
-        first.store(word, Ordering::Relaxed);
-        Some(())
     }
 }
 
@@ -215,38 +329,49 @@ impl<'a> Puts<'a> {
 mod tests {
     use super::*;
 
-    fn end(recent: &Recent) -> Puts<'_> {
-        let mut puts = recent.all();
-        puts.by_ref().for_each(drop);
-        puts
+    fn put(rev: Rev) -> Overwrite {
+        let (key, tombstone) = (0, false);
+        Overwrite {
+            rev,
+            key,
+            tombstone,
+        }
     }
 
     #[test]
     fn only_revisions_that_fit_into_a_word_are_added() {
-        let recent = Recent::default();
-        for large in [Rev::new(1 << 48, 0), Rev::new(2, 256), Rev::new(0, 0)] {
-            assert_eq!(end(&recent).add_overwrite(large, 0), None, "{large}");
-            assert_eq!(end(&recent).add_new_key(large, 0, b"key"), None, "{large}");
-        }
-        let added = [(2, 0, 0), (2, 1, 7), ((1 << 48) - 1, 255, 1)].map(|(main, sub, key)| {
+        let base = 1 << 60;
+        let (recent, last) = (Recent::new(base), base + (1 << 32) - 2);
+        for (main, sub) in [(last + 1, 0), (last + 2, 0), (base, 1 << 24), (base - 1, 0)] {
             let rev = Rev::new(main, sub);
-            end(&recent).add_overwrite(rev, key).unwrap();
-            Overwrite { rev, key }
-        });
+            assert_eq!(recent.add_overwrite(put(rev)), None, "{rev}");
+            assert_eq!(recent.add_new_key(rev, 0, b"key"), None, "{rev}");
+        }
+        let added =
+            [(base, 0, 0), (base, 1, 7), (last, (1 << 24) - 1, 1)].map(|(main, sub, key)| {
+                let (rev, tombstone) = (Rev::new(main, sub), key == 7);
+                let new = Overwrite {
+                    rev,
+                    key,
+                    tombstone,
+                };
+                recent.add_overwrite(new).unwrap();
+                new
+            });
         assert_eq!(Vec::from_iter(recent.all().overwrites()), added);
-        let first = recent.up_to(Rev::new(2, 0)).overwrites();
+        let first = recent.up_to(Rev::new(base, 0)).overwrites();
         assert_eq!(Vec::from_iter(first), added[..1]);
     }
 
-    /// Zeros look like free words, and ones like the first word of a put.
+    /// Zeros look like free words, and ones like the first word of a write.
     #[test]
     fn a_key_of_any_length_comes_back_and_leaves_the_other_words_to_overwrites() {
         for (len, byte) in (0..300).flat_map(|len| [(len, 0), (len, 0xff)]) {
-            let (recent, rest) = (Recent::default(), vec![byte; len]);
+            let (recent, rest) = (Recent::new(0), vec![byte; len]);
             let position = usize::from(byte % 8);
-            let added = end(&recent).add_new_key(Rev::new(2, 0), position, &rest);
+            let added = recent.add_new_key(Rev::new(2, 0), position, &rest);
             assert_eq!(added.is_some(), len < TAIL_BYTES_MAX);
-            let fits = |main: &i64| end(&recent).add_overwrite(Rev::new(*main, 0), 1).is_some();
+            let fits = |main: &i64| recent.add_overwrite(put(Rev::new(*main, 0))).is_some();
             let overwrites = (3..).take_while(fits).count();
             assert_eq!(overwrites, WORDS - added.map_or(0, |()| 2 + len / 8));
             assert_eq!(recent.all().overwrites().count(), overwrites);

@@ -20,10 +20,10 @@ impl<'a> Span<'a> {
     /// The keys from `from` up to but not including `to`. `None` is an open end.
     #[inline]
     pub(super) fn new(leaf: &'a Leaf, from: Option<&'a [u8]>, to: Option<&'a [u8]>) -> Self {
-        let find = |key: &[u8]| leaf.keys.find(key).unwrap_or_else(|above| above);
+        let find = |key: &[u8]| leaf.keys().find(key).unwrap_or_else(|above| above);
         Span {
             first: from.map_or(0, find),
-            end: to.map_or(leaf.keys.len(), find),
+            end: to.map_or(leaf.keys().len(), find),
             leaf,
             from,
             to,
@@ -33,7 +33,7 @@ impl<'a> Span<'a> {
     /// The keys in it that were added in place up to revision `newest`, oldest first.
     #[inline]
     pub(super) fn new_keys(&self, newest: Rev) -> impl Iterator<Item = NewKey<'a>> {
-        self.leaf.recent.up_to(newest).new_keys().filter(|new| {
+        self.leaf.recent().up_to(newest).new_keys().filter(|new| {
             let is_before = |edge, number| match new.position().cmp(&number) {
                 // Only a key in the same gap as the edge has to be compared with it.
                 Ordering::Equal => self.is_below(new, edge),
@@ -46,6 +46,6 @@ impl<'a> Span<'a> {
 
     fn is_below(&self, new: &NewKey<'_>, key: &[u8]) -> bool {
         let rest = new.rest();
-        self.leaf.keys.with_prefix(&rest).cmp_bytes(key).is_lt()
+        self.leaf.keys().with_prefix(&rest).cmp_bytes(key).is_lt()
     }
 }

@@ -14,6 +14,7 @@ pub(super) struct Starts(u64);
 
 impl Starts {
     /// Those of entries with these key numbers.
+    #[inline]
     pub(super) fn of(keys: impl Iterator<Item = u16>) -> Starts {
         let (mut bits, mut last) = (0, None);
         for (key, at) in keys.zip(0..u64::BITS) {
@@ -22,33 +23,34 @@ impl Starts {
         Starts(bits)
     }
 
-    /// The key number of each entry, and of the positions behind them.
-    pub(super) fn keys(self) -> impl Iterator<Item = u16> {
-        (0..u64::BITS).scan(0, move |starts, at| {
-            *starts += (self.0 >> at & 1) as u16;
-            Some(*starts - 1)
-        })
-    }
-
-    /// Notes a new first entry of a key at position `at`.
-    pub(super) fn insert(&mut self, at: usize, is_new_key: bool) {
-        let bit = 1u64.unbounded_shl(at as u32);
-        let before = self.0 & bit.wrapping_sub(1);
-        let moved = (self.0 ^ before) & !if is_new_key { 0 } else { bit };
-        self.0 = before | bit | moved << 1;
-    }
-
     /// The position of the first entry of key number `key`, which the leaf must have.
+    ///
+    /// It counts the bits of all bytes at once, and then those of one byte (Vigna, "Broadword
+    /// implementation of rank/select queries"). Baseline x86-64 has no instruction that counts bits.
     #[inline]
     pub(super) fn of_key(self, key: usize) -> usize {
-        let (mut at, mut left) = (0, key as u32);
-        for width in [32, 16, 8, 4, 2, 1] {
-            let keys = (self.0 >> at & ((1 << width) - 1)).count_ones();
-            let is_behind = u32::from(keys <= left);
-            (at, left) = (at + is_behind * width, left - is_behind * keys);
-        }
-        at as usize
+        let pairs = self.0 - (self.0 >> 1 & (0x55 * EACH_BYTE));
+        let nibbles = (pairs & (0x33 * EACH_BYTE)) + (pairs >> 2 & (0x33 * EACH_BYTE));
+        let counts = (nibbles + (nibbles >> 4)) & (0x0f * EACH_BYTE);
+        let (byte, left) = byte_with(counts, key as u64);
+        // Bit n of that byte becomes the lowest of byte n.
+        let spread = ((self.0 >> (8 * byte) & 0xff) * EACH_BYTE) & 0x8040_2010_0804_0201;
+        let bits = (spread + 0x7f * EACH_BYTE) >> 7 & EACH_BYTE;
+        (8 * byte + byte_with(bits, left).0) as usize
     }
+}
+
+/// A one in each byte.
+const EACH_BYTE: u64 = u64::MAX / 0xff;
+
+/// Each byte of `counts` is a number of items, fewer than 128 in all. Returns the byte that has item
+/// number `nth`, and its number there.
+#[inline]
+fn byte_with(counts: u64, nth: u64) -> (u32, u64) {
+    let sums = counts.wrapping_mul(EACH_BYTE);
+    let above_nth = (sums + (0x7f - nth) * EACH_BYTE) & (0x80 * EACH_BYTE);
+    let byte = above_nth.trailing_zeros() / 8;
+    (byte, nth - (sums << 8 >> (8 * byte) & 0xff))
 }
 
 #[cfg(test)]
@@ -62,7 +64,7 @@ mod tests {
     fn the_starts_are_those_that_a_search_of_the_entries_finds() {
         let mut rng = SplitMix64::new(1);
         for new_of_8 in (0..=8).cycle().take(200) {
-            let (mut entries, mut starts, mut keys) = (Vec::<u16>::new(), Starts::default(), 0);
+            let (mut entries, mut keys) = (Vec::<u16>::new(), 0);
             while entries.len() < u64::BITS as usize {
                 let is_new_key = keys == 0 || rng.below(8) < new_of_8;
                 keys += u16::from(is_new_key);
@@ -72,9 +74,7 @@ mod tests {
                     *later += u16::from(is_new_key);
                 }
                 entries.insert(at, key);
-                starts.insert(at, is_new_key);
-                assert_eq!(starts, Starts::of(entries.iter().copied()));
-                assert!(starts.keys().take(entries.len()).eq(entries.clone()));
+                let starts = Starts::of(entries.iter().copied());
                 for key in 0..keys {
                     let first = entries.partition_point(|its_key| *its_key < key);
                     assert_eq!(starts.of_key(key.into()), first);

@@ -1,6 +1,6 @@
 //! Size statistics of an index.
 
-use super::{Child, Inner, Leaf, Node, Tree};
+use super::{Child, Inner, Node, Tree};
 
 /// Size statistics of an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,20 +36,18 @@ impl Tree {
 }
 
 fn add(child: &Child, stats: &mut IndexStats, depth: u64) {
-    let mut bytes = ARC_BYTES;
     match &child.node {
         Node::Leaf(leaf) => {
             stats.leaves += 1;
             stats.depth = stats.depth.max(depth);
-            bytes += size_of::<Leaf>() + leaf.heap_bytes() + ARC_BYTES;
+            stats.bytes += leaf.heap_bytes() as u64;
         }
         Node::Inner(inner) => {
             stats.inner_nodes += 1;
-            bytes += size_of::<Inner>() + inner.heap_bytes() + 2 * ARC_BYTES;
+            stats.bytes += (size_of::<Inner>() + inner.heap_bytes() + 3 * ARC_BYTES) as u64;
             for child in &inner.children {
                 add(child, stats, depth + 1);
             }
         }
     }
-    stats.bytes += bytes as u64;
 }

@@ -1,11 +1,12 @@
 //! What a parent knows of a subtree.
 //!
-//! The writer updates it in nodes that readers share, when it adds a put to a leaf in place. A reader
+//! The writer updates it in nodes that readers share, when it adds a write to a leaf in place. A reader
 //! that sees a later count of live keys also sees the later revision that changed it, and so knows that
 //! the count is not that of its own tree.
 
 use super::Entry;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use tenet_store::Rev;
 
 /// The counts of a subtree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,6 +40,13 @@ impl Summary {
             entry.create
         };
         self.liveness_changed = self.liveness_changed.max(liveness_changed);
+    }
+
+    /// Notes a tombstone that was added in place.
+    #[inline]
+    pub(super) fn delete_key(&mut self, rev: Rev) {
+        self.live -= 1;
+        self.liveness_changed = self.liveness_changed.max(rev.main);
     }
 
     pub(super) fn add(&mut self, other: &Summary) {

@@ -56,24 +56,28 @@ impl Twin {
         // The path of this moment, one from an earlier write of the key, that of another key, or none.
         let old = self.paths.insert(key.to_vec(), fresh).flatten();
         let guess = [fresh, old, paths.take(b"\xff"), None][self.model.len() % 4];
-        let head = self
-            .find(key, i64::MAX)
-            .copied()
-            .filter(|head| !head.tombstone);
+        let newest = self.find(key, i64::MAX).copied();
+        let head = newest.filter(|head| !head.tombstone);
+        assert_eq!(self.tree.head_by(key, guess).as_ref().map(plain), head);
         let entry = match (delete, head) {
             (true, None) => return,
-            (true, Some(_)) => {
-                self.tree.delete(key, rev);
-                Entry::new(rev, 0, 0, true)
-            }
-            (false, head) => {
-                let create = head.map_or(rev.main, |head| head.create);
-                let version = head.map_or(1, |head| head.version + 1);
-                let entry = Entry::new(rev, create, version, false);
-                assert_eq!(plain(&self.tree.put(key, rev, guess)), entry);
-                entry
-            }
+            (true, Some(_)) => Entry::new(rev, 0, 0, true),
+            (false, None) => Entry::new(rev, rev.main, 1, false),
+            (false, Some(head)) => Entry::new(rev, head.create, head.version + 1, false),
         };
+        if rev.main % 5 == 0 {
+            // A compaction that is under way may have left a tombstone that the model lacks.
+            let judged = self.tree.set_judged(key, |found| match found.map(plain) {
+                found if found == newest => Ok(entry),
+                Some(left) if newest.is_none() && left.tombstone => Ok(entry),
+                found => Err(found),
+            });
+            assert_eq!(judged, Ok(()));
+        } else if delete {
+            self.tree.delete(key, rev, guess);
+        } else {
+            assert_eq!(plain(&self.tree.put(key, rev, guess)), entry);
+        }
         self.model.insert((key.to_vec(), Reverse(rev)), entry);
     }
 
@@ -331,14 +335,49 @@ fn histories_of_new_keys_agree_with_the_map() {
     }
 }
 
-#[test]
-fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
+/// The keys "000" to "099".
+fn hundred_keys() -> Tree {
     let mut builder = Builder::default();
     for number in 0..100 {
         let key = format!("{number:03}");
         builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
     }
-    let mut tree = builder.finish();
+    builder.finish()
+}
+
+/// The sub-revision is one that the revoke of a large lease has.
+#[test]
+fn a_deletion_copies_nothing_and_stays_hidden_from_earlier_readers() {
+    let mut tree = hundred_keys();
+    let earlier = tree.share();
+    tree.delete(b"050", Rev::new(3, 1_000_000), None);
+    assert_eq!(tree.root.node.address(), earlier.root.node.address());
+    assert_eq!(
+        (check(&tree).tombstones, check(&earlier).tombstones),
+        (1, 0)
+    );
+    let seen = |tree: &Tree, at| {
+        let count = tree.count(KeyRange::From(b"001", Some(b"099")), at);
+        (tree.find(b"050", at).unwrap().tombstone, count)
+    };
+    assert_eq!(seen(&tree, 3), (true, 97));
+    assert_eq!([seen(&tree, 2), seen(&earlier, i64::MAX)], [(false, 98); 2]);
+    assert_eq!((tree.live(), earlier.live()), (99, 100));
+}
+
+#[test]
+fn after_a_leap_of_the_revision_a_leaf_is_copied_once() {
+    let (mut tree, far) = (Tree::default(), i64::MAX - 9);
+    for (main, in_place) in [(2, 0), (3, 1), (far, 0), (far + 1, 1)] {
+        tree.put(b"key", Rev::new(main, 0), None);
+        assert_eq!(check(&tree).overwrites, in_place);
+        assert_eq!(tree.head(b"key").unwrap().main, main);
+    }
+}
+
+#[test]
+fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
+    let mut tree = hundred_keys();
     let earlier = tree.share();
     tree.put(b"050+", Rev::new(3, 0), None);
     assert_eq!(tree.root.node.address(), earlier.root.node.address());
@@ -354,14 +393,18 @@ fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
 }
 
 #[test]
-fn a_reader_finds_the_same_keys_while_the_writer_adds_others() {
+fn a_reader_finds_the_same_keys_while_the_writer_adds_and_deletes_others() {
     let (send, trees) = std::sync::mpsc::sync_channel::<SharedTree>(0);
     std::thread::scope(|threads| {
         threads.spawn(move || {
             let (mut rng, mut tree) = (SplitMix64::new(1), Tree::default());
+            let mut deleted = SplitMix64::new(1);
             for main in 2..10_000 {
-                let key = rng.below(u64::MAX).to_be_bytes();
-                tree.put(&key, Rev::new(main, 0), None);
+                tree.put(&rng.below(u64::MAX).to_be_bytes(), Rev::new(main, 0), None);
+                if main % 2 == 0 {
+                    let oldest = deleted.below(u64::MAX).to_be_bytes();
+                    tree.delete(&oldest, Rev::new(main, 1), None);
+                }
                 if main % 50 == 0 {
                     send.send(tree.share()).unwrap();
                 }
@@ -371,7 +414,8 @@ fn a_reader_finds_the_same_keys_while_the_writer_adds_others() {
             // The summary of the root is a copy, so the range begins behind the first possible key.
             let range = KeyRange::From(&[0], None);
             (0..50).for_each(|_| assert_eq!(tree.count(range, i64::MAX), tree.live()));
-            assert_eq!(check(&tree).overwrites, 0);
+            let shape = check(&tree);
+            assert_eq!(shape.overwrites, shape.tombstones);
         }
     });
 }
@@ -448,7 +492,7 @@ fn pruning_nearly_everything_shrinks_the_tree() {
             continue;
         }
         main += 1;
-        tree.delete(key, Rev::new(main, 0));
+        tree.delete(key, Rev::new(main, 0), None);
     }
     let old = tree.share();
     let before = check(&old);

@@ -86,10 +86,10 @@ impl Leaves {
                 Node::Leaf(leaf) => {
                     let leaf = leaf.as_of(self.newest);
                     let mut before = leaf.key_number_before(0);
-                    for entry in leaf.entries.iter() {
+                    for entry in leaf.entries().iter() {
                         let head = before != Some(entry.key);
                         before = Some(entry.key);
-                        see(leaf.keys.get(entry.key.into()), &entry, head);
+                        see(leaf.keys().get(entry.key.into()), &entry, head);
                     }
                     return true;
                 }
@@ -141,10 +141,10 @@ fn entries<B>(
             let leaf = leaf.as_of(newest);
             let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
             let mut before = leaf.key_number_before(start);
-            for entry in leaf.entries.range(start..leaf.entries.len()) {
+            for entry in leaf.entries().range(start..leaf.entries().len()) {
                 let head = before != Some(entry.key);
                 before = Some(entry.key);
-                see(leaf.keys.get(entry.key.into()), &entry, head)?;
+                see(leaf.keys().get(entry.key.into()), &entry, head)?;
             }
         }
         Node::Inner(inner) => {
@@ -167,7 +167,7 @@ enum Stop<B> {
 
 struct Walk<'a, F> {
     at: i64,
-    /// The newest put in place that matters.
+    /// The newest write in place that matters.
     visible: Rev,
     /// The start of the range; `None` once the iteration is inside it.
     from: Option<&'a [u8]>,
@@ -220,11 +220,11 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
         let mut next = span.first;
         for (position, rest, rev) in &in_key_order(span.new_keys(self.visible)) {
             self.keys(leaf, next..*position)?;
-            (self.see)(leaf.keys.with_prefix(rest), &Entry::first(*rev)).map_break(Stop::Seen)?;
+            (self.see)(leaf.keys().with_prefix(rest), &Entry::first(*rev)).map_break(Stop::Seen)?;
             next = *position;
         }
         self.keys(leaf, next..span.end)?;
-        if span.end < leaf.keys.len() {
+        if span.end < leaf.keys().len() {
             return ControlFlow::Break(Stop::End);
         }
         ControlFlow::Continue(())
@@ -232,24 +232,18 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
 
     /// Visits the keys of a leaf with these numbers.
     fn keys(&mut self, leaf: &Leaf, numbers: Range<usize>) -> ControlFlow<Stop<B>> {
-        let entries = &leaf.entries;
-        // A bit for each key, which fits as in `Starts`.
-        let overwritten = leaf.recent.up_to(self.visible).overwrites();
-        let overwritten = overwritten.fold(0u64, |keys, one| keys | 1 << one.key);
+        let (keys, entries) = (leaf.keys(), leaf.entries());
         let mut pos = leaf.start_of(numbers.start);
         for key in numbers {
-            let continued = key == 0 && leaf.continues;
+            let continued = key == 0 && leaf.continues();
             let mut found = continued && self.found;
             while pos < entries.len() && usize::from(entries.key(pos)) == key {
                 if !found {
-                    let mut entry = entries.at(pos);
-                    // Then this is the key's first entry, and no other is looked at.
-                    if overwritten >> key & 1 != 0 {
-                        entry = leaf.with_overwrites(entry, self.visible);
-                    }
+                    // If the key has a visible overwrite, this is its first entry, and no other is looked at.
+                    let entry = leaf.with_overwrites(entries.at(pos), self.visible);
                     found = entry.main <= self.at;
                     if found {
-                        (self.see)(leaf.keys.get(key), &entry).map_break(Stop::Seen)?;
+                        (self.see)(keys.get(key), &entry).map_break(Stop::Seen)?;
                     }
                 }
                 pos += 1;

@@ -109,10 +109,10 @@ fn follow(tree: &mut Tree, paths: &mut Paths, found: &Record, cut: &Cut) -> Resu
         ));
     }
     if found.tombstone {
-        if tree.head(parts.key).is_none() {
+        if tree.head_by(parts.key, paths.peek(parts.key)).is_none() {
             return Err(format!("record {rev} deletes a key that does not exist"));
         }
-        tree.delete(parts.key, rev);
+        tree.delete(parts.key, rev, paths.take(parts.key));
         return Ok(());
     }
     if is_mark(&parts) {

@@ -1,6 +1,7 @@
 //! Tests the store against a simple twin: a map with the full history of every key.
 mod bucket;
 mod files;
+mod full_leaves;
 mod harness;
 mod histories;
 mod long;

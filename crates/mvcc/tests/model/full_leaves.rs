@@ -1,0 +1,62 @@
+//! Writes at every place of index leaves that are nearly full. Unit tests have small leaves, and random
+//! histories rarely fill one with distinct keys.
+
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tenet_base::{Index, LeaseId, Term};
+use tenet_mvcc::{Mvcc, View};
+use tenet_proto::etcdserverpb::RangeRequest;
+
+/// The version of each live key.
+type Versions = BTreeMap<Bytes, i64>;
+
+fn write(mvcc: &mut Mvcc, versions: &mut Versions, number: usize, is_delete: bool) {
+    let (key, mut txn) = (Bytes::from(format!("{number:04}")), mvcc.begin());
+    if is_delete {
+        assert_eq!(txn.delete(&key), versions.remove(&key).is_some());
+    } else {
+        txn.put(&key, &key, LeaseId::ZERO);
+        *versions.entry(key).or_default() += 1;
+    }
+    let revision = txn.end();
+    mvcc.publish(Index(revision.get() as u64), Term(1));
+}
+
+fn assert_shows(view: &View, versions: &Versions) {
+    let [listed, counted] = [false, true].map(|count_only| {
+        let request = RangeRequest {
+            key: "0".into(),
+            range_end: "9".into(),
+            count_only,
+            ..RangeRequest::default()
+        };
+        view.range(&request).unwrap()
+    });
+    let listed = listed.kvs.iter().map(|kv| (&kv.key, &kv.version));
+    assert_eq!(Vec::from_iter(listed), Vec::from_iter(versions));
+    assert_eq!(counted.count, versions.len() as i64);
+}
+
+#[test]
+fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
+    let places = (61..=65).flat_map(|keys| (998..1_000 + 2 * keys).map(move |at| (keys, at)));
+    for (keys, at) in places {
+        for deletes in [[true, false, false], [false, true, false]] {
+            let (mut mvcc, mut versions) = (Mvcc::default(), Versions::new());
+            // The first key comes last. It lacks the prefix of the others, so the leaf is copied, and has all
+            // keys among its entries. The even numbers are left free.
+            for number in (1..keys).map(|key| 1_000 + 2 * key - 1).chain([999]) {
+                write(&mut mvcc, &mut versions, number, false);
+            }
+            let mut views = Vec::new();
+            for is_delete in deletes {
+                views.push((mvcc.views().load(), versions.clone()));
+                write(&mut mvcc, &mut versions, at, is_delete);
+            }
+            views.push((mvcc.views().load(), versions));
+            views
+                .iter()
+                .for_each(|(view, versions)| assert_shows(view, versions));
+        }
+    }
+}
