@@ -47,10 +47,7 @@ impl<W> AwaitedProposals<W> {
 
     /// Takes the waiter of the entry with this request id.
     pub(crate) fn take(&mut self, id: u64) -> Option<Pending<W>> {
-        if self.by_id.is_empty() {
-            return None;
-        }
-        let pending = self.by_id.remove(&id);
+        let pending = self.by_id.remove(&id)?;
         // Entries are committed roughly in the order of their proposals, so this loop is short.
         while self
             .deadlines
@@ -59,7 +56,7 @@ impl<W> AwaitedProposals<W> {
         {
             self.deadlines.pop_front();
         }
-        pending
+        Some(pending)
     }
 
     /// Sets the time and takes the waiters whose deadline has passed.

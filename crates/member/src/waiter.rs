@@ -59,6 +59,8 @@ pub struct Completions<W> {
     /// The requests that other threads have decoded.
     #[expect(clippy::vec_box, reason = "the boxes are what is to be freed")]
     pub(crate) requests: Vec<Box<InternalRaftRequest>>,
+    /// The bytes of their entries, whose reference counts are not in the applier's cache.
+    pub(crate) payloads: Vec<Bytes>,
     pub(crate) entries: usize,
 }
 
@@ -67,6 +69,7 @@ impl<W> Default for Completions<W> {
         Completions {
             results: Vec::new(),
             requests: Vec::new(),
+            payloads: Vec::new(),
             entries: 0,
         }
     }
@@ -121,6 +124,7 @@ mod tests {
             let completions = Completions {
                 results: Vec::from_iter(waiter.map(|waiter| (waiter, Ok(Outcome::Retry), None))),
                 requests: Vec::new(),
+                payloads: Vec::new(),
                 entries,
             };
             completions.complete();

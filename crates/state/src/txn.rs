@@ -194,23 +194,26 @@ impl<'a> Path<'a> {
 /// Whether a compare holds for its key, or for every key of its range.
 fn holds(state: &impl Reader, compare: &Compare) -> Result<bool, MvccError> {
     let whole = needs_record(compare);
-    let kvs = if compare.range_end.is_empty() {
-        state.newest(&compare.key, whole)?.into_iter().collect()
-    } else {
-        let request = RangeRequest {
-            key: compare.key.clone(),
-            range_end: compare.range_end.clone(),
-            keys_only: !whole,
-            ..RangeRequest::default()
-        };
-        state.range(&request)?.kvs
+    if compare.range_end.is_empty() {
+        let kv = state.newest(&compare.key, whole)?;
+        return Ok(holds_for_all(compare, kv.as_slice()));
+    }
+    let request = RangeRequest {
+        key: compare.key.clone(),
+        range_end: compare.range_end.clone(),
+        keys_only: !whole,
+        ..RangeRequest::default()
     };
+    Ok(holds_for_all(compare, &state.range(&request)?.kvs))
+}
+
+fn holds_for_all(compare: &Compare, kvs: &[KeyValue]) -> bool {
     if kvs.is_empty() {
         // A missing key has no value, not an empty one; all its other fields count as zero.
-        return Ok(compare.target != CompareTarget::Value as i32
-            && holds_for(compare, &KeyValue::default()));
+        return compare.target != CompareTarget::Value as i32
+            && holds_for(compare, &KeyValue::default());
     }
-    Ok(kvs.iter().all(|kv| holds_for(compare, kv)))
+    kvs.iter().all(|kv| holds_for(compare, kv))
 }
 
 /// Compares one key-value. A constant of another type than the target counts as zero or empty, an
@@ -249,7 +252,7 @@ pub(crate) struct Check<'a, R> {
     pub(crate) leases: Option<&'a Leases>,
 }
 
-/// The puts and deletes of a path before one of its operations.
+/// The puts and deletes of a path before one of its operations, from the first delete on.
 type Earlier<'a> = Vec<&'a Request>;
 
 impl<R: Reader> Check<'_, R> {
@@ -265,7 +268,9 @@ impl<R: Reader> Check<'_, R> {
                 Request::RequestRange(range) => self.range(range)?,
                 Request::RequestPut(put) => {
                     self.put(put, earlier)?;
-                    earlier.push(request);
+                    if !earlier.is_empty() {
+                        earlier.push(request);
+                    }
                 }
                 Request::RequestDeleteRange(_) => earlier.push(request),
                 Request::RequestTxn(_) => self.path_after(next(&mut nested), earlier)?,

@@ -294,6 +294,7 @@ impl<W: Waiter> Applier<W> {
         let results = locals.iter().flatten().count().min(PUBLISH_ENTRIES);
         self.completions.results.reserve(results);
         self.completions.requests.reserve(results);
+        self.completions.payloads.reserve(results);
         self.backlog.extend(entries.into_iter().zip(locals));
         if self.stuck {
             self.fail_backlog();
@@ -308,7 +309,9 @@ impl<W: Waiter> Applier<W> {
             let Some((entry, local)) = self.backlog.pop_front() else {
                 break;
             };
+            let is_local = local.is_some();
             match self.apply(&entry, local, out) {
+                Ok(()) if is_local => self.completions.payloads.push(entry.data),
                 Ok(()) => {}
                 Err(reason @ StopReason::State(Fatal::Unreadable { .. })) => {
                     self.backlog.push_front((entry, None));

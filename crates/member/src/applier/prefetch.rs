@@ -1,42 +1,103 @@
 //! Loads the entries that are applied next, and their paths in the index, into the processor's cache.
+//!
+//! Other threads have written them, so each pointer of a request leads to a cache miss. A pass follows one
+//! pointer of all requests, in a loop that is short enough for these misses to overlap.
 
 use super::Applier;
-use crate::proposal::Local;
 use crate::waiter::Waiter;
+use std::hint::black_box;
 use tenet_base::cache_lines::lines;
 use tenet_mvcc::PREFETCH_KEYS_MAX;
-use tenet_proto::etcdserverpb::PutRequest;
-use tenet_proto::nested::written_key;
+use tenet_proto::etcdserverpb::InternalRaftRequest;
+use tenet_proto::etcdserverpb::request_op::Request;
+use tenet_proto::nested::{first_key, written_key};
 
-/// Cache lines of a request that are loaded. The processor reads ahead by itself in a longer one.
-const LINES_MAX: usize = 8;
+/// Bytes of a value that are loaded. The processor reads ahead by itself in a longer one.
+const VALUE_BYTES_MAX: usize = 512;
 
 impl<W: Waiter> Applier<W> {
     /// Prefetches for the first [`PREFETCH_KEYS_MAX`] entries of the backlog.
     pub(super) fn prefetch(&mut self) {
-        if self.backlog.len() < 2 {
+        let count = self.backlog.len().min(PREFETCH_KEYS_MAX);
+        if count < 2 {
             return;
         }
-        // A local put is applied from its request, so the bytes of its entry are not read.
-        let next = self.backlog.iter().take(PREFETCH_KEYS_MAX);
-        let next = next.map(|(entry, local)| (&entry.data, local.as_ref().and_then(put_of)));
-        let mut sum = 0;
-        for (data, put) in next.clone() {
-            let read = put.map_or(data, |put| &put.value);
-            sum = lines(read)
-                .take(LINES_MAX)
-                .fold(sum, |sum, byte| sum ^ byte);
-            // Loads the reference count, for which the drop would wait.
-            sum ^= u8::from(data.is_unique());
+        // A local proposal is applied from its request, so the bytes of its entry are not read.
+        let requests = &mut [None; PREFETCH_KEYS_MAX][..count];
+        let bytes = &mut [&[][..]; PREFETCH_KEYS_MAX][..count];
+        for (at, (entry, local)) in self.backlog.range(..count).enumerate() {
+            match local {
+                Some(local) => requests[at] = Some(&*local.request),
+                None => bytes[at] = &entry.data,
+            }
         }
-        std::hint::black_box(sum);
-        let keys = next.filter_map(|(data, put)| {
-            put.map_or_else(|| written_key(data), |put| Some(&put.key[..]))
-        });
+        load_requests(requests.iter().copied().flatten());
+        for (bytes, request) in bytes.iter_mut().zip(&*requests) {
+            *bytes = request.and_then(value_of).unwrap_or(bytes);
+        }
+        load(
+            requests
+                .iter()
+                .filter_map(|request| key_of((*request)?)?.first()),
+            |byte| *byte,
+        );
+        load(bytes.iter().filter_map(|bytes| bytes.last()), |byte| *byte);
+        for bytes in &*bytes {
+            load(lines(&bytes[..bytes.len().min(VALUE_BYTES_MAX)]), |byte| {
+                *byte
+            });
+        }
+        let all = requests.iter().zip(&*bytes);
+        let keys =
+            all.filter_map(|(request, bytes)| request.map_or_else(|| written_key(bytes), key_of));
         self.state.prefetch(keys);
     }
 }
 
-fn put_of<W>(local: &Local<W>) -> Option<&PutRequest> {
-    local.request.put.as_ref()
+/// Loads the fields that are read of every request, and what a transaction begins with.
+fn load_requests<'a>(requests: impl Iterator<Item = &'a InternalRaftRequest> + Clone) {
+    load(requests.clone(), |request| {
+        let put = request.put.as_ref().map_or(0, |put| put.key.len() as u8);
+        let id = request.header.as_ref().map_or(0, |header| header.id) ^ request.id;
+        put ^ id as u8 ^ u8::from(request.txn.is_some() ^ request.alarm.is_some())
+    });
+    let txns = requests.filter_map(|request| request.txn.as_deref());
+    load(txns.clone(), |txn| {
+        (txn.compare.len() ^ txn.failure.len()) as u8
+    });
+    load(txns, |txn| {
+        let compare = txn.compare.first().map_or(0, |compare| {
+            compare.target as u8
+                ^ compare.key.len() as u8
+                ^ u8::from(compare.target_union.is_some())
+        });
+        let [success, failure] = [&txn.success, &txn.failure]
+            .map(|ops| ops.first().is_some_and(|op| op.request.is_some()));
+        compare ^ u8::from(success ^ failure)
+    });
+}
+
+#[inline]
+fn load<T>(places: impl Iterator<Item = T>, read: impl Fn(T) -> u8) {
+    black_box(places.fold(0, |sum, place| sum ^ read(place)));
+}
+
+/// The key that a request is likely to write.
+#[inline]
+fn key_of(request: &InternalRaftRequest) -> Option<&[u8]> {
+    match (&request.put, &request.txn) {
+        (Some(put), _) => Some(&put.key),
+        (_, Some(txn)) => Some(first_key(txn).0),
+        _ => Some(&request.delete_range.as_ref()?.key),
+    }
+}
+
+/// The value that a request is likely to write.
+#[inline]
+fn value_of(request: &InternalRaftRequest) -> Option<&[u8]> {
+    let of_txn = || match &request.txn.as_ref()?.success.first()?.request {
+        Some(Request::RequestPut(put)) => Some(put),
+        _ => None,
+    };
+    Some(&request.put.as_ref().or_else(of_txn)?.value)
 }
