@@ -35,6 +35,9 @@ pub const LOG_CATCH_UP_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Applied batches that wait for a worker to complete their waiters and free their requests. The applier
 /// does that itself for further ones.
 pub const BATCHES_HANDED_OVER_MAX: usize = 64;
+/// Runs of entries that have left the log in memory and wait for a worker to free them. The consensus thread
+/// frees further ones itself.
+pub const FORGOTTEN_RUNS_HANDED_OVER_MAX: usize = 2;
 
 /// Entries applied between two truncations of the log (`--snapshot-count`).
 pub const SNAPSHOT_COUNT: u64 = 10_000;

@@ -8,6 +8,7 @@ use crate::progress::Permit;
 use crate::proposal::{Change, Local, Proposal};
 use crate::waiter::Outcome;
 use bytes::Bytes;
+use std::collections::VecDeque;
 use tenet_base::{Index, MemberId, Term};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChangeV2, ConfState, Entry, HardState, Message};
@@ -137,6 +138,8 @@ pub struct Outputs<W> {
     pub snapshots: Vec<Message>,
     /// Waiters to be completed, with their results.
     pub answers: Vec<(W, Result<Outcome, ApiError>)>,
+    /// Entries that have left the log in memory, to be dropped on any thread.
+    pub forgotten: Vec<VecDeque<Entry>>,
     /// Events for the operator's log.
     pub notices: Vec<Notice>,
     /// The process must exit; the text says why.
@@ -181,6 +184,7 @@ impl<W> Default for Outputs<W> {
             messages: Vec::new(),
             snapshots: Vec::new(),
             answers: Vec::new(),
+            forgotten: Vec::new(),
             notices: Vec::new(),
             fatal: None,
         }

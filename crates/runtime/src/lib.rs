@@ -13,6 +13,7 @@ mod disk;
 mod downgrade;
 mod fatal;
 mod from_etcd;
+mod hand_over;
 mod held_commits;
 mod late_wake;
 mod leases;

@@ -40,7 +40,6 @@ use tenet_state::{
     Authorized, Member, ReadFailure, Response, check_range, check_txn, is_read_only,
     is_serializable,
 };
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
 /// The etcd release whose surface this is.
@@ -156,13 +155,10 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         Box::new(move || threads::run_log_writer(log_writer, disk, &to)),
     )?;
     let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
-    let (slow_apply, workers) = (options.slow_apply, Handle::try_current().ok());
+    let slow_apply = options.slow_apply;
     spawn(
         "applier",
-        Box::new(move || {
-            let _workers = workers.as_ref().map(Handle::enter);
-            threads::run_applier(applier, &to, &counts, slow_apply);
-        }),
+        Box::new(move || threads::run_applier(applier, &to, &counts, slow_apply)),
     )?;
     let (to, counts, disk) = (Arc::clone(&mailboxes), Arc::clone(&metrics), new_disk());
     let progress = Arc::clone(frontend.progress());

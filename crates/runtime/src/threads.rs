@@ -8,6 +8,7 @@
 use crate::clock::SystemClock;
 use crate::disk::RealDisk;
 use crate::fatal;
+use crate::hand_over::hand_over;
 use crate::held_commits::HeldCommits;
 use crate::late_wake::LateWake;
 use crate::mailbox::Mailbox;
@@ -16,6 +17,7 @@ use crate::peers::{self, Connected, PeerTransport};
 use crate::steps;
 use crate::waiter::TaskWaiter;
 use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -25,9 +27,10 @@ use tenet_member::{
     Notice, Outputs, StoreJob, Waiter,
 };
 use tenet_proto::ApiError;
-use tenet_proto::raftpb::Message;
+use tenet_proto::raftpb::{Entry, Message};
 use tenet_raft::Role;
-use tokio::sync::watch;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, watch};
 
 /// A message to an actor, or the request to stop.
 pub(crate) enum Mail<T> {
@@ -57,6 +60,8 @@ pub(crate) struct Mailboxes {
     /// When the current leader became known.
     led_since: Mutex<Option<Instant>>,
     stopping: AtomicBool,
+    /// The runtime in which the member was started.
+    workers: Option<Handle>,
     /// The revision of the last automatic compaction that was due.
     pub(crate) due_compaction: watch::Sender<Revision>,
 }
@@ -75,6 +80,7 @@ impl Mailboxes {
             peer_bytes: AtomicUsize::new(0),
             led_since: Mutex::new(None),
             stopping: AtomicBool::new(false),
+            workers: Handle::try_current().ok(),
             due_compaction: watch::Sender::default(),
         }
     }
@@ -161,6 +167,8 @@ const TIME_INTERVAL: Duration = Duration::from_millis(100);
 /// messages.
 const LIGHT_ENTRIES_MAX: usize = 8;
 const LIGHT_BYTES_MAX: usize = 32 * 1024;
+/// Entries that cost the consensus thread less to free than to hand over.
+const FREED_ENTRIES_MAX: usize = 128;
 
 /// Advances the time of the lessor.
 pub(crate) struct LeaseTime {
@@ -316,6 +324,17 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
         }
         log_notice(&notice);
     }
+    free_entries(out.forgotten, mailboxes);
+}
+
+/// Frees entries, on a worker if they are many: their memory has left the cache, so that costs as much as
+/// to order them.
+fn free_entries(runs: Vec<VecDeque<Entry>>, mailboxes: &Mailboxes) {
+    static HANDED_OVER: Semaphore = Semaphore::const_new(limits::FORGOTTEN_RUNS_HANDED_OVER_MAX);
+    if runs.iter().map(VecDeque::len).sum::<usize>() > FREED_ENTRIES_MAX {
+        let _workers = mailboxes.workers.as_ref().map(Handle::enter);
+        hand_over(&HANDED_OVER, move || drop(runs));
+    }
 }
 
 /// Sends inputs to the applier. The waiters of forwarded proposals alone do not wake its thread: it needs
@@ -423,6 +442,7 @@ pub(crate) fn run_applier(
     metrics: &Metrics,
     slow: Duration,
 ) {
+    let _workers = mailboxes.workers.as_ref().map(Handle::enter);
     let (mut mail, mut inputs) = (Vec::new(), Vec::new());
     // When background work continues if no message arrives before. It gets at most half of the
     // time, and less under load.
@@ -518,7 +538,7 @@ fn send_inputs(inputs: Vec<Input<TaskWaiter>>, urgent: bool, mailboxes: &Mailbox
 mod tests {
     use super::*;
     use tenet_member::LogAppend;
-    use tenet_proto::raftpb::{Entry, HardState};
+    use tenet_proto::raftpb::HardState;
 
     fn entries(count: usize, bytes: usize) -> Vec<Entry> {
         let entry = Entry {
@@ -541,6 +561,20 @@ mod tests {
         assert!(sends(entries(LIGHT_ENTRIES_MAX, 100)));
         assert!(!sends(entries(LIGHT_ENTRIES_MAX + 1, 100)));
         assert!(!sends(entries(1, LIGHT_BYTES_MAX + 1)));
+    }
+
+    #[tokio::test]
+    async fn a_worker_frees_many_forgotten_entries() {
+        let (mailboxes, metrics) = (Mailboxes::new(), Metrics::default());
+        for count in [FREED_ENTRIES_MAX, FREED_ENTRIES_MAX + 1] {
+            let mut out = Outputs::default();
+            out.forgotten.push(entries(count, 1).into());
+            let data = out.forgotten[0][0].data.clone();
+            pass_on(out, &mailboxes, &metrics);
+            assert_eq!(data.is_unique(), count == FREED_ENTRIES_MAX);
+            tokio::task::yield_now().await;
+            assert!(data.is_unique());
+        }
     }
 
     #[test]

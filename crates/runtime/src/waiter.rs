@@ -1,11 +1,11 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
+use crate::hand_over::hand_over;
 use crate::steps::{self, Steps};
 use std::time::Instant;
 use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
 use tenet_member::{Completions, Outcome, Waiter};
 use tenet_proto::ApiError;
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
@@ -80,34 +80,3 @@ impl Waiter for TaskWaiter {
 
 /// The writes of other members keep coming while the workers of this one are overloaded.
 static HANDED_OVER: Semaphore = Semaphore::const_new(BATCHES_HANDED_OVER_MAX);
-
-/// Gives `work` to a worker, or does it at once if no permit is left.
-fn hand_over(permits: &'static Semaphore, work: impl FnOnce() + Send + 'static) {
-    let (Ok(workers), Ok(permit)) = (Handle::try_current(), permits.try_acquire()) else {
-        return work();
-    };
-    workers.spawn(async move {
-        work();
-        drop(permit);
-    });
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn work_does_not_pile_up_for_busy_workers() {
-        static PERMITS: Semaphore = Semaphore::const_new(2);
-        let (sender, done) = std::sync::mpsc::channel();
-        for _ in 0..2 {
-            for number in 0..4 {
-                let sender = sender.clone();
-                hand_over(&PERMITS, move || sender.send(number).unwrap());
-            }
-            assert_eq!(Vec::from_iter(done.try_iter()), [2, 3]);
-            drop(PERMITS.acquire_many(2).await);
-            assert_eq!(done.try_iter().count(), 2);
-        }
-    }
-}

@@ -157,7 +157,7 @@ impl<W: Waiter> Consensus<W> {
             self.forget_applied(out);
         }
         let just_applied = self.applied.get() - applied_before.get();
-        self.unfreed.free_some(just_applied);
+        self.unfreed.take_some(just_applied, &mut out.forgotten);
         self.publish_progress();
     }
 
