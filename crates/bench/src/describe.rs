@@ -25,6 +25,7 @@ impl Describe for Load {
         match self.call {
             Call::Put { .. } => "put",
             Call::Txn { .. } => "txn",
+            Call::Delete { .. } => "delete",
             Call::Range { .. } => "range",
             Call::Login { .. } => "login",
         }
@@ -43,6 +44,7 @@ impl Describe for Load {
             Call::Txn { space, value_size } => {
                 format!("txn {} B keys, {value_size} B values", space.key_size)
             }
+            Call::Delete { space } => format!("delete {} B keys", space.key_size),
             Call::Login { wrong: false, .. } => "login".into(),
             Call::Login { wrong: true, .. } => "login with wrong passwords".into(),
             Call::Range {
@@ -99,6 +101,7 @@ impl Describe for Load {
                 options["keys"] = space.json();
                 options["value_size"] = (*value_size).into();
             }
+            Call::Delete { space } => options["keys"] = space.json(),
             Call::Login { wrong, .. } => options["wrong"] = (*wrong).into(),
         }
         options

@@ -231,6 +231,10 @@ pub(crate) const TXN: Group = Group {
     title: "Txn",
     flags: &[&VALUE_SIZE, &ORDER],
 };
+pub(crate) const DELETE: Group = Group {
+    title: "Delete",
+    flags: &[&ORDER],
+};
 pub(crate) const RANGE: Group = Group {
     title: "Range",
     flags: &[&CONSISTENCY, &RANGE_LIMIT, &ORDER],

@@ -10,11 +10,11 @@ use tenet_cli::settings::Settings;
 use tenet_cli::{help, posix_flags};
 
 use crate::flags::{
-    AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DURATION, ENDPOINTS, FLOOR, FLOOR_THREADS,
-    FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE, LEASE_CONNS,
-    LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT, PUT_RATE,
-    QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE,
-    TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
+    FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE,
+    LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT,
+    PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS,
+    STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, Order, Values};
 use crate::login::User;
@@ -29,7 +29,7 @@ struct Program {
     build: fn(&Settings) -> Result<Command, String>,
 }
 
-static PROGRAMS: [Program; 8] = [
+static PROGRAMS: [Program; 9] = [
     Program {
         name: "put",
         about: "write keys",
@@ -53,6 +53,17 @@ static PROGRAMS: [Program; 8] = [
                 value_size: size(settings, &VALUE_SIZE),
             };
             load(settings, call)?.check().map(Command::Load)
+        },
+    },
+    Program {
+        name: "delete",
+        about: "delete the keys that `put` writes with the same flags",
+        groups: &[DELETE, LOAD, KEY_FLAGS, REPORT],
+        build: |settings| {
+            let space = space(settings, order(settings));
+            load(settings, Call::Delete { space })?
+                .check()
+                .map(Command::Load)
         },
     },
     Program {
@@ -153,6 +164,9 @@ pub(crate) enum Call {
     Txn {
         space: Space,
         value_size: usize,
+    },
+    Delete {
+        space: Space,
     },
     Range {
         space: Space,
@@ -294,6 +308,9 @@ impl Load {
             Call::Txn { space, value_size } => Workload::Txn {
                 keys: space.keys()?,
                 values: Values::new(*value_size, space.seed),
+            },
+            Call::Delete { space } => Workload::Delete {
+                keys: space.keys()?,
             },
             Call::Login { user, wrong } => Workload::Login {
                 user: user.clone(),

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
-use tenet_proto::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use tenet_proto::etcdserverpb::{
+    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+};
 
 use crate::gateway;
 use crate::key::{Keys, Values};
@@ -22,6 +24,8 @@ pub(crate) enum Workload {
     },
     /// Puts a key in a transaction.
     Txn { keys: Keys, values: Values },
+    /// Deletes a key.
+    Delete { keys: Keys },
     /// Reads `limit` keys from one key on; if it is 1, only that key.
     Range {
         keys: Keys,
@@ -38,6 +42,7 @@ impl Workload {
         match self {
             Workload::Put { .. } => "/etcdserverpb.KV/Put",
             Workload::Txn { .. } => "/etcdserverpb.KV/Txn",
+            Workload::Delete { .. } => "/etcdserverpb.KV/DeleteRange",
             Workload::Range { .. } => "/etcdserverpb.KV/Range",
             Workload::Login { .. } => login::AUTHENTICATE,
         }
@@ -88,6 +93,10 @@ impl Workload {
                 keys.key(keys.number(operation)),
                 values.value(operation),
             )),
+            Workload::Delete { keys } => wire::frame(&DeleteRangeRequest {
+                key: keys.key(keys.number(operation)),
+                ..Default::default()
+            }),
             Workload::Login { user, wrong: false } => user.login(),
             Workload::Login { user, wrong: true } => user.wrong_login(operation),
         }
@@ -147,6 +156,14 @@ mod tests {
         // Authentication is not enabled.
         assert!(!login(true).expects(&status(9)));
         assert!(!login(false).expects(&status(3)));
+    }
+
+    #[test]
+    fn a_delete_names_only_the_key_of_its_operation() {
+        let keys = Keys::new("p", 5, 10, Order::Sequential, 0).unwrap();
+        let request = Workload::Delete { keys }.request(3);
+        let delete = DeleteRangeRequest::decode(request.slice(5..)).unwrap();
+        assert_eq!((delete.key, delete.range_end), ("p0003".into(), "".into()));
     }
 
     #[test]

@@ -304,6 +304,7 @@ CPU time of each thread of one member in us per operation, from `/proc/PID/task/
 `workers` includes the threads for peers, of which there are at most four.
 More cores help the workers. Each other thread works alone, so the slowest of them sets the ceiling, in thousands of operations a second: a computed limit, not a measured rate.
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
+Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
 ";
 
 fn threads_table(raw: &Value) -> String {

@@ -96,33 +96,63 @@ pub(super) fn threads(
         })?;
     }
     drop(members);
-    measured.push(new_keys(repo, contender, bench, time)?);
+    for writes in &OTHER_WRITES {
+        measured.extend(writes.measure(repo, contender, bench, time)?);
+    }
     Ok(measured)
 }
 
-/// Creates keys all over the index. It has its own server, since it changes the number of keys.
-fn new_keys(
-    repo: &Repo,
-    contender: &Contender,
-    bench: &Bench,
-    time: &str,
-) -> Result<Measured, Failure> {
-    let members = contender.start_members(repo, 1)?;
-    // So large a space that no key is drawn twice.
-    let put = "put --order random --key-size 24 --key-space-size 1000000000000000 --conns 8 \
-               --clients 4000 --warm-up 0s";
-    let keys = bench.keys(1_000_000).min(1_000_000);
-    bench.run(&members[0], &format!("{put} --val-size 64 --total {keys}"))?;
-    bench.settle();
-    Ok(Measured {
-        scenario: "put of a new key, 1 million keys, 4,000 clients, slow disk",
-        report: with_slow_disk(
-            members[0].process_id(),
-            &members[0].data(),
-            SLOW_DISK,
-            || by_thread(&members, bench, &format!("{put} --duration {time}"), 1.0),
-        )?,
-    })
+/// Writes all over an index of a million keys. They have their own server, since they change the number of
+/// keys.
+struct OtherWrites {
+    /// The number of keys from which these are drawn; `None` if there are no others.
+    key_space: Option<u64>,
+    /// The name of each scenario, and the command of the load generator.
+    scenarios: &'static [(&'static str, &'static str)],
+}
+
+const OTHER_WRITES: [OtherWrites; 2] = [
+    OtherWrites {
+        // So large that no key is drawn twice.
+        key_space: Some(1_000_000_000_000_000),
+        scenarios: &[("put of a new key", "put")],
+    },
+    OtherWrites {
+        key_space: None,
+        scenarios: &[("transaction of Kubernetes", "txn"), ("delete", "delete")],
+    },
+];
+
+impl OtherWrites {
+    fn measure(
+        &self,
+        repo: &Repo,
+        contender: &Contender,
+        bench: &Bench,
+        time: &str,
+    ) -> Result<Vec<Measured>, Failure> {
+        let members = contender.start_members(repo, 1)?;
+        let (server, keys) = (&members[0], bench.keys(1_000_000).min(1_000_000));
+        let (space, order) = self
+            .key_space
+            .map_or((keys, "sequential"), |space| (space, "random"));
+        let load =
+            format!("--key-size 24 --key-space-size {space} --conns 8 --clients 4000 --warm-up 0s");
+        bench.run(
+            server,
+            &format!("put {load} --order {order} --val-size 64 --total {keys}"),
+        )?;
+        let measured = self.scenarios.iter().map(|(name, command)| {
+            bench.settle();
+            let words = format!("{command} {load} --order random --duration {time}");
+            let run = || by_thread(&members, bench, &words, 1.0);
+            Ok(Measured {
+                scenario: format!("{name}, 1 million keys, 4,000 clients, slow disk").leak(),
+                report: with_slow_disk(server.process_id(), &server.data(), SLOW_DISK, run)?,
+            })
+        });
+        measured.collect()
+    }
 }
 
 fn in_cluster(

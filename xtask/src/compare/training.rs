@@ -103,6 +103,8 @@ fn maintain(
     bench: &Bench,
     server: &mut Server,
 ) -> Result<(), Failure> {
+    let delete = format!("delete {KEYS} {} --warm-up 0s --total 50000", CLIENTS[1]);
+    run(bench, slice::from_ref(server), &delete)?;
     bench.client(server, "del /events/ --prefix")?;
     bench.client(server, "endpoint hashkv")?;
     store::compact(server, bench)?;
