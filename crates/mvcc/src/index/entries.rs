@@ -146,7 +146,11 @@ impl EntriesLayout {
             written: 0,
         };
         fill(&mut rows);
-        debug_assert_eq!(rows.written, usize::from(self.count));
+        assert_eq!(
+            rows.written,
+            usize::from(self.count),
+            "a new leaf did not get all its entries"
+        );
         self.of(bytes)
     }
 }

@@ -189,7 +189,7 @@ impl<'a> Keys<'a> {
 
     #[inline(always)]
     fn span(self, at: usize) -> Range<usize> {
-        debug_assert!(at < self.len());
+        assert!(at < self.len(), "a leaf has no key of this number");
         self.border(at)..self.border(at + 1)
     }
 
