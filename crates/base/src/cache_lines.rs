@@ -1,4 +1,4 @@
-//! Finds the cache lines of a slice, for code that loads many of them at once so that their misses overlap.
+//! Loads many cache lines at once, so that their misses overlap.
 
 const LINE_BYTES: usize = 64;
 
@@ -6,4 +6,16 @@ const LINE_BYTES: usize = 64;
 #[inline]
 pub fn lines<T>(elements: &[T]) -> impl Iterator<Item = &T> {
     elements.iter().step_by(LINE_BYTES / size_of::<T>())
+}
+
+/// Reads from all places in a loop that is so short that the processor has many reads under way.
+#[inline]
+pub fn load<T>(places: impl IntoIterator<Item = T>, read: impl Fn(T) -> usize) {
+    std::hint::black_box(places.into_iter().fold(0, |sum, place| sum ^ read(place)));
+}
+
+/// The same for bytes.
+#[inline]
+pub fn load_bytes<'a>(bytes: impl IntoIterator<Item = &'a u8>) {
+    load(bytes, |byte| (*byte).into());
 }

@@ -16,6 +16,14 @@ pub fn head(bytes: &[u8]) -> u64 {
         .map_or_else(short, |first| u64::from_be_bytes(*first))
 }
 
+/// The length of the common prefix, behind which heads tell keys apart.
+#[inline]
+#[must_use]
+pub fn common_len(one: &[u8], other: &[u8]) -> usize {
+    let pairs = one.iter().zip(other);
+    pairs.take_while(|(one, other)| one == other).count()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

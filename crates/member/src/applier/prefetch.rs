@@ -5,8 +5,7 @@
 
 use super::Applier;
 use crate::waiter::Waiter;
-use std::hint::black_box;
-use tenet_base::cache_lines::lines;
+use tenet_base::cache_lines::{lines, load, load_bytes};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::etcdserverpb::InternalRaftRequest;
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -35,17 +34,14 @@ impl<W: Waiter> Applier<W> {
         for (bytes, request) in bytes.iter_mut().zip(&*requests) {
             *bytes = request.and_then(value_of).unwrap_or(bytes);
         }
-        load(
+        load_bytes(
             requests
                 .iter()
                 .filter_map(|request| key_of((*request)?)?.first()),
-            |byte| *byte,
         );
-        load(bytes.iter().filter_map(|bytes| bytes.last()), |byte| *byte);
+        load_bytes(bytes.iter().filter_map(|bytes| bytes.last()));
         for bytes in &*bytes {
-            load(lines(&bytes[..bytes.len().min(VALUE_BYTES_MAX)]), |byte| {
-                *byte
-            });
+            load_bytes(lines(&bytes[..bytes.len().min(VALUE_BYTES_MAX)]));
         }
         let all = requests.iter().zip(&*bytes);
         let keys =
@@ -57,29 +53,22 @@ impl<W: Waiter> Applier<W> {
 /// Loads the fields that are read of every request, and what a transaction begins with.
 fn load_requests<'a>(requests: impl Iterator<Item = &'a InternalRaftRequest> + Clone) {
     load(requests.clone(), |request| {
-        let put = request.put.as_ref().map_or(0, |put| put.key.len() as u8);
+        let put = request.put.as_ref().map_or(0, |put| put.key.len());
         let id = request.header.as_ref().map_or(0, |header| header.id) ^ request.id;
-        put ^ id as u8 ^ u8::from(request.txn.is_some() ^ request.alarm.is_some())
+        put ^ id as usize ^ usize::from(request.txn.is_some() ^ request.alarm.is_some())
     });
     let txns = requests.filter_map(|request| request.txn.as_deref());
-    load(txns.clone(), |txn| {
-        (txn.compare.len() ^ txn.failure.len()) as u8
-    });
+    load(txns.clone(), |txn| txn.compare.len() ^ txn.failure.len());
     load(txns, |txn| {
         let compare = txn.compare.first().map_or(0, |compare| {
-            compare.target as u8
-                ^ compare.key.len() as u8
-                ^ u8::from(compare.target_union.is_some())
+            compare.target as usize
+                ^ compare.key.len()
+                ^ usize::from(compare.target_union.is_some())
         });
         let [success, failure] = [&txn.success, &txn.failure]
             .map(|ops| ops.first().is_some_and(|op| op.request.is_some()));
-        compare ^ u8::from(success ^ failure)
+        compare ^ usize::from(success ^ failure)
     });
-}
-
-#[inline]
-fn load<T>(places: impl Iterator<Item = T>, read: impl Fn(T) -> u8) {
-    black_box(places.fold(0, |sum, place| sum ^ read(place)));
 }
 
 /// The key that a request is likely to write.

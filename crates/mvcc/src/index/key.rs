@@ -3,6 +3,7 @@
 use bytes::{BufMut, Bytes};
 use std::cmp::Ordering;
 use std::ops::Range;
+use tenet_base::key_head::common_len;
 
 /// A key of a leaf: the leaf's common prefix and the rest.
 #[derive(Clone, Copy, Debug)]
@@ -40,13 +41,9 @@ impl<'a> KeyRef<'a> {
 
     /// The length of the common prefix with `key`.
     pub(crate) fn common_with(&self, key: &[u8]) -> usize {
-        let common = |one: &[u8], other: &[u8]| {
-            let pairs = one.iter().zip(other);
-            pairs.take_while(|(one, other)| one == other).count()
-        };
         match key.strip_prefix(self.prefix) {
-            Some(rest) => self.prefix.len() + common(self.rest, rest),
-            None => common(self.prefix, key),
+            Some(rest) => self.prefix.len() + common_len(self.rest, rest),
+            None => common_len(self.prefix, key),
         }
     }
 

@@ -8,6 +8,7 @@
 use super::{Child, Node, Path, Tree};
 use std::hint::black_box;
 use std::ops::Range;
+use tenet_base::cache_lines::load;
 use tenet_base::key_head::{HEAD_BYTES, head};
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
@@ -107,12 +108,8 @@ fn load_heads(children: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
         Node::Inner(_) => None,
         Node::Leaf(leaf) => Some(leaf),
     });
-    black_box(
-        leaves
-            .clone()
-            .fold(0, |sum, leaf| sum ^ leaf.recent().load()),
-    );
-    black_box(leaves.clone().fold(0, |sum, leaf| sum ^ leaf.keys().load()));
+    load(leaves.clone(), |leaf| leaf.recent().load());
+    load(leaves.clone(), |leaf| leaf.keys().load());
     load_edges(leaves.zip(keys).zip(paths).map(|((leaf, key), path)| {
         let place = leaf.keys().find(key);
         path.set_place(place);
@@ -128,11 +125,5 @@ fn load_edges<'a>(edges: impl Iterator<Item = [&'a u8; 2]>) {
     all.iter_mut()
         .zip(edges)
         .for_each(|(to, edges)| *to = edges);
-    load(black_box(&all), |[first, last]| usize::from(first ^ last));
-}
-
-/// Reads from all places in a loop that is so short that the processor has many reads under way.
-#[inline]
-fn load<T: Copy>(places: &[T], read: impl Fn(T) -> usize) {
-    black_box(places.iter().fold(0, |sum, place| sum ^ read(*place)));
+    load(black_box(&all), |&[first, last]| usize::from(first ^ last));
 }
