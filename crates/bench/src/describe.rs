@@ -37,8 +37,13 @@ impl Describe for Load {
                 space,
                 value_size,
                 is_json,
+                leases,
             } => {
-                let form = if *is_json { " as JSON" } else { "" };
+                let form = match (is_json, leases) {
+                    (true, _) => " as JSON",
+                    (_, 1..) => " with leases",
+                    _ => "",
+                };
                 format!("put {} B keys, {value_size} B values{form}", space.key_size)
             }
             Call::Txn { space, value_size } => {
@@ -83,10 +88,12 @@ impl Describe for Load {
                 space,
                 value_size,
                 is_json,
+                leases,
             } => {
                 options["keys"] = space.json();
                 options["value_size"] = (*value_size).into();
                 options["gateway"] = (*is_json).into();
+                options["leases"] = (*leases).into();
             }
             Call::Range {
                 space,

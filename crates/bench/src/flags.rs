@@ -90,6 +90,13 @@ pub(crate) static GATEWAY: Flag = Flag::new(
     "false",
     "Put with JSON over HTTP/1.1. Clients of one connection then wait for each other.",
 );
+pub(crate) static PUT_LEASES: Flag = Flag::new(
+    "leases",
+    Kind::Uint32,
+    "0",
+    "Attach the keys to so many leases, which `lease --part grant` has made. Each takes 1,000 puts in \
+     a row, as for the events of Kubernetes.",
+);
 pub(crate) static CONSISTENCY: Flag = Flag::new(
     "consistency",
     Kind::Choice(&["l", "s"]),
@@ -226,6 +233,10 @@ pub(crate) const LOAD: Group = Group {
 pub(crate) const PUT: Group = Group {
     title: "Put",
     flags: &[&VALUE_SIZE, &GATEWAY, &ORDER],
+};
+pub(crate) const LEASED: Group = Group {
+    title: "Leases",
+    flags: &[&PUT_LEASES],
 };
 pub(crate) const TXN: Group = Group {
     title: "Txn",

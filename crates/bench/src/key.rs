@@ -1,4 +1,4 @@
-//! The keys and values of operations.
+//! The keys, values and leases of operations.
 //!
 //! A key is a prefix and a decimal number, padded with zeros to a fixed length, so keys sort like
 //! their numbers and are readable. Values are random and distinct, so a server can neither compress
@@ -13,6 +13,31 @@ pub(crate) enum Order {
     Sequential,
     /// Uniformly distributed, from the seed.
     Random,
+}
+
+/// The leases of a run, whose ids count from one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeaseIds {
+    count: u32,
+    /// Runs with different seeds begin with different leases.
+    first: u32,
+}
+
+impl LeaseIds {
+    /// Kubernetes attaches at most so many objects to a lease.
+    const PUTS_IN_A_ROW: u64 = 1_000;
+
+    pub(crate) fn new(count: u32, seed: u64) -> LeaseIds {
+        let first = split_mix(seed) as u32;
+        LeaseIds { count, first }
+    }
+
+    /// The lease for this operation; zero if there are none.
+    pub(crate) fn of(self, operation: u64) -> i64 {
+        let number = u64::from(self.first) + operation / LeaseIds::PUTS_IN_A_ROW;
+        let number = number.checked_rem(self.count.into());
+        number.map_or(0, |number| number as i64 + 1)
+    }
 }
 
 /// The keys of a run.

@@ -12,11 +12,12 @@ use tenet_cli::{help, posix_flags};
 use crate::flags::{
     AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
     FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE,
-    LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PUT,
-    PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS,
-    STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    LEASE_CONNS, LEASED, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED,
+    PREFIX, PUT, PUT_LEASES, PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID,
+    STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP,
+    WATCH, WATCHERS, WRONG,
 };
-use crate::key::{Keys, Order, Values};
+use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::login::User;
 use crate::pace::Extent;
 use crate::workload::Workload;
@@ -33,12 +34,13 @@ static PROGRAMS: [Program; 9] = [
     Program {
         name: "put",
         about: "write keys",
-        groups: &[PUT, LOAD, KEY_FLAGS, REPORT],
+        groups: &[PUT, LEASED, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Put {
                 space: space(settings, order(settings)),
                 value_size: size(settings, &VALUE_SIZE),
                 is_json: settings.bool(&GATEWAY),
+                leases: number(settings, &PUT_LEASES),
             };
             load(settings, call)?.check().map(Command::Load)
         },
@@ -160,6 +162,8 @@ pub(crate) enum Call {
         value_size: usize,
         /// Whether it is made with JSON over HTTP/1.1.
         is_json: bool,
+        /// The number of leases to which the keys are attached.
+        leases: u32,
     },
     Txn {
         space: Space,
@@ -288,13 +292,20 @@ impl Load {
     pub(crate) fn workload(&self) -> Result<Workload, String> {
         Ok(match &self.call {
             Call::Put {
+                is_json: true,
+                leases: 1..,
+                ..
+            } => return Err("--leases does not work with --gateway".into()),
+            Call::Put {
                 space,
                 value_size,
                 is_json,
+                leases,
             } => Workload::Put {
                 keys: space.keys()?,
                 values: Values::new(*value_size, space.seed),
                 is_json: *is_json,
+                leases: LeaseIds::new(*leases, space.seed),
             },
             Call::Range {
                 space,
@@ -483,6 +494,7 @@ fn watching(settings: &Settings) -> Result<Watching, String> {
         space: space.clone(),
         value_size,
         is_json: false,
+        leases: 0,
     };
     let load = load(settings, call)?.check_puts()?;
     let watching = Watching {
@@ -654,6 +666,7 @@ mod tests {
             ("bench put --conns 0", "--conns"),
             ("bench put --duration 5", "missing unit"),
             ("bench put --order backwards", "--order"),
+            ("bench put --gateway --leases 1", "--gateway"),
             ("bench put foo", "foo"),
             ("bench bogus", "bogus"),
             ("bench put --key-size 2", "--key-size is 2"),

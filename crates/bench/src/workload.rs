@@ -8,7 +8,7 @@ use tenet_proto::etcdserverpb::{
 };
 
 use crate::gateway;
-use crate::key::{Keys, Values};
+use crate::key::{Keys, LeaseIds, Values};
 use crate::login::{self, User};
 use crate::wire::{self, CallError};
 
@@ -21,6 +21,7 @@ pub(crate) enum Workload {
         keys: Keys,
         values: Values,
         is_json: bool,
+        leases: LeaseIds,
     },
     /// Puts a key in a transaction.
     Txn { keys: Keys, values: Values },
@@ -65,8 +66,15 @@ impl Workload {
                 keys,
                 values,
                 is_json: true,
+                ..
             } => gateway::put(&keys.key(keys.number(operation)), &values.value(operation)),
-            Workload::Put { keys, values, .. } => wire::frame(&PutRequest {
+            Workload::Put {
+                keys,
+                values,
+                leases,
+                ..
+            } => wire::frame(&PutRequest {
+                lease: leases.of(operation),
                 key: keys.key(keys.number(operation)),
                 value: values.value(operation),
                 ..Default::default()

@@ -107,18 +107,29 @@ pub(super) fn threads(
 struct OtherWrites {
     /// The number of keys from which these are drawn; `None` if there are no others.
     key_space: Option<u64>,
+    /// The number of leases to which all puts attach their keys.
+    leases: u64,
     /// The name of each scenario, and the command of the load generator.
     scenarios: &'static [(&'static str, &'static str)],
 }
 
-const OTHER_WRITES: [OtherWrites; 2] = [
+/// So many that none is drawn twice.
+const NEW_KEYS: u64 = 1_000_000_000_000_000;
+
+const OTHER_WRITES: [OtherWrites; 3] = [
     OtherWrites {
-        // So large that no key is drawn twice.
-        key_space: Some(1_000_000_000_000_000),
+        key_space: Some(NEW_KEYS),
+        leases: 0,
         scenarios: &[("put of a new key", "put")],
     },
     OtherWrites {
+        key_space: Some(NEW_KEYS),
+        leases: 10_000,
+        scenarios: &[("put of a new key, all with leases", "put")],
+    },
+    OtherWrites {
         key_space: None,
+        leases: 0,
         scenarios: &[("transaction of Kubernetes", "txn"), ("delete", "delete")],
     },
 ];
@@ -136,8 +147,13 @@ impl OtherWrites {
         let (space, order) = self
             .key_space
             .map_or((keys, "sequential"), |space| (space, "random"));
-        let load =
+        let mut load =
             format!("--key-size 24 --key-space-size {space} --conns 8 --clients 4000 --warm-up 0s");
+        if self.leases > 0 {
+            let leases = format!(" --leases {}", self.leases);
+            bench.run(server, &format!("lease --part grant{leases}"))?;
+            load += &leases;
+        }
         bench.run(
             server,
             &format!("put {load} --order {order} --val-size 64 --total {keys}"),

@@ -89,6 +89,7 @@ fn serve_others(bench: &Bench, members: &[Server]) -> Result<(), Failure> {
         "lease --part storm --leases 5000 --ttl 6",
         "lease --part grant --leases 30000",
         "lease --part renew --leases 30000",
+        "put --leases 30000 --conns 6 --clients 900 --prefix /events/ --key-size 40 --duration 1s --warm-up 0s",
         "lease --part revoke --leases 30000",
     ] {
         run(bench, members, words)?;
