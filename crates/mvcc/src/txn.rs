@@ -1,6 +1,6 @@
 //! Write transactions.
 
-use crate::index::KeyRange;
+use crate::index::{KeyRange, PREFETCH_KEYS_MAX, Path};
 use crate::range::Reader;
 use crate::record::{self, Numbers};
 use crate::{KeyMeta, Mvcc, MvccError, RangeResult};
@@ -85,11 +85,37 @@ impl<'a> WriteTxn<'a> {
     /// # Panics
     /// If the key is not alive.
     pub fn delete_live(&mut self, key: &[u8]) {
+        self.delete_at(key, None);
+    }
+
+    /// The same for many keys. It is fastest if they ascend.
+    ///
+    /// # Panics
+    /// If a key is not alive.
+    pub fn delete_all_live(&mut self, keys: &[Bytes]) {
+        let (mut next, mut neighbours) = (None, 0);
+        for group in keys.chunks(PREFETCH_KEYS_MAX) {
+            // Keys that follow each other in the index need no search.
+            if std::mem::take(&mut neighbours) < group.len() / 2 {
+                self.mvcc.prefetch(group.iter().map(|key| &key[..]));
+            }
+            for key in group {
+                let path = self.delete_at(key, next);
+                neighbours += usize::from(path == next);
+                next = path.map(Path::next_key);
+            }
+        }
+    }
+
+    /// Returns where the key was. `guess` is for a key that was not prefetched.
+    fn delete_at(&mut self, key: &[u8], guess: Option<Path>) -> Option<Path> {
         let rev = self.next_rev();
-        self.mvcc.tree.delete(key, rev, self.mvcc.paths.take(key));
+        let guess = self.mvcc.paths.take(key).or(guess);
+        let path = self.mvcc.tree.delete(key, rev, guess);
         self.mvcc.store.append(rev, true, |out| {
             record::encode(out, key, &[], &Numbers::default());
         });
+        path
     }
 
     /// The newest state of a live key, own writes included.
@@ -212,6 +238,8 @@ impl Drop for WriteTxn<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenet_base::Rng as _;
+    use tenet_base::world::SplitMix64;
 
     #[test]
     fn a_put_takes_the_path_that_was_prefetched_for_it() {
@@ -225,5 +253,35 @@ mod tests {
         }
         let is_left = keys.map(|key| mvcc.paths.take(&key).is_some());
         assert_eq!(is_left, [false, true]);
+    }
+
+    #[test]
+    fn deleting_many_keys_takes_none_of_their_neighbours() {
+        let key = |number: u64| Bytes::from(format!("{number:03}"));
+        let (mut mvcc, mut rng) = (Mvcc::default(), SplitMix64::new(1));
+        for percent in [5, 50, 90, 100].repeat(10) {
+            let mut txn = mvcc.begin();
+            for _ in 0..400 {
+                txn.put(&key(rng.below(300)), &Bytes::new(), LeaseId(0));
+            }
+            let all = txn.keys(b"0", b"9").into_iter();
+            let (gone, left): (Vec<_>, Vec<_>) = all.partition(|_| rng.below(100) < percent);
+            txn.delete_all_live(&gone);
+            assert_eq!(txn.keys(b"0", b"9"), left);
+            txn.end();
+            assert_eq!(mvcc.tree.live(), left.len() as u64);
+        }
+    }
+
+    #[test]
+    fn a_comparison_leaves_the_prefetched_path_and_a_delete_takes_it() {
+        let keys = ["a", "b"].map(Bytes::from);
+        let mut mvcc = Mvcc::default();
+        let mut txn = mvcc.begin();
+        txn.put(&keys[0], &Bytes::new(), LeaseId(0));
+        txn.mvcc.prefetch(keys.iter().map(|key| &key[..]));
+        assert!(txn.head(&keys[0]).is_some() && txn.mvcc.paths.peek(&keys[0]).is_some());
+        assert!(txn.delete(&keys[0]) && txn.mvcc.paths.peek(&keys[0]).is_none());
+        txn.end();
     }
 }

@@ -230,9 +230,7 @@ impl State {
         let keys = self.tables.leases.revoke(LeaseId(request.id))?;
         self.cluster_changed = true;
         self.write(false, |writer| {
-            for key in keys {
-                writer.delete_leased(&key);
-            }
+            writer.delete_leased(&keys);
             Ok(())
         })?;
         let header = self.header();

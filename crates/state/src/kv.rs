@@ -119,7 +119,11 @@ impl<'a> Writer<'a> {
             i64::from(self.delete(&request.key))
         } else {
             let keys = self.txn.keys(&request.key, &request.range_end);
-            keys.iter().map(|key| i64::from(self.delete(key))).sum()
+            self.txn.delete_all_live(&keys);
+            for key in &keys {
+                self.leases.attach_key(key, LeaseId::ZERO);
+            }
+            keys.len() as i64
         };
         DeleteRangeResponse {
             header: self.header(),
@@ -137,10 +141,10 @@ impl<'a> Writer<'a> {
         deleted
     }
 
-    /// Deletes one key of a lease that is being revoked.
-    pub(crate) fn delete_leased(&mut self, key: &[u8]) {
-        self.counts.deletes += 1;
-        self.txn.delete_live(key);
+    /// Deletes the keys of a lease that is being revoked.
+    pub(crate) fn delete_leased(&mut self, keys: &[Bytes]) {
+        self.counts.deletes += keys.len() as u64;
+        self.txn.delete_all_live(keys);
     }
 
     /// Runs a range that was checked. If no client awaits the response, only its header is made.

@@ -7,6 +7,7 @@
 use crate::shared_map::SharedMap;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use tenet_base::key_head::head;
 use tenet_base::{LeaseId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseCheckpointRequest, LeaseGrantRequest};
@@ -24,9 +25,6 @@ pub struct Lease {
     pub keys: BTreeSet<Bytes>,
 }
 
-/// How many keys an iteration passes in the time that one lookup takes.
-const KEYS_PER_SEARCH: usize = 4;
-
 /// All leases.
 #[derive(Clone, Debug)]
 pub(crate) struct Leases {
@@ -34,8 +32,8 @@ pub(crate) struct Leases {
     by_id: BTreeMap<LeaseId, Lease>,
     /// The granted and the remaining time of each lease again, by the bytes of its id. A flush takes
     /// a copy of this map and the next, so that the applier need not encode them.
-    times_s: SharedMap<u64, (i64, i64)>,
-    by_key: SharedMap<Bytes, LeaseId>,
+    times_s: SharedMap<(i64, i64)>,
+    by_key: SharedMap<LeaseId>,
 }
 
 impl Leases {
@@ -72,7 +70,8 @@ impl Leases {
             keys: BTreeSet::new(),
         };
         self.by_id.insert(id, lease);
-        self.times_s.insert(id.get() as u64, (ttl_s, remaining_s));
+        self.times_s
+            .insert(&id.get().to_be_bytes(), (ttl_s, remaining_s));
         ttl_s
     }
 
@@ -82,24 +81,28 @@ impl Leases {
             if let Some(lease) = self.by_id.get_mut(&LeaseId(checkpoint.id)) {
                 lease.remaining_s = checkpoint.remaining_ttl;
                 let times_s = (lease.ttl_s, lease.remaining_s);
-                self.times_s.insert(checkpoint.id as u64, times_s);
+                self.times_s.insert(&checkpoint.id.to_be_bytes(), times_s);
             }
         }
     }
 
     /// Removes a lease and returns its keys, ascending. All members must delete them in this order.
-    pub(crate) fn revoke(&mut self, id: LeaseId) -> Result<BTreeSet<Bytes>, ApiError> {
+    pub(crate) fn revoke(&mut self, id: LeaseId) -> Result<Vec<Bytes>, ApiError> {
         let lease = self.by_id.remove(&id).ok_or(ApiError::LeaseNotFound)?;
-        self.times_s.remove(&(id.get() as u64));
-        // One pass over all keys is cheaper than many lookups.
-        if lease.keys.len() > self.by_key.len() / KEYS_PER_SEARCH {
-            self.by_key.remove_all(id);
-        } else {
-            for key in &lease.keys {
-                self.by_key.remove(key);
-            }
-        }
-        Ok(lease.keys)
+        self.times_s.remove(&id.get().to_be_bytes());
+        let keys = Vec::from_iter(lease.keys);
+        self.by_key.remove_all(&keys);
+        Ok(keys)
+    }
+
+    /// Whether [`Leases::prefetch`] is worth its time.
+    pub(crate) fn has_many_keys(&self) -> bool {
+        self.by_key.is_large()
+    }
+
+    /// See [`SharedMap::prefetch`].
+    pub(crate) fn prefetch(&self, keys: &[&[u8]]) {
+        self.by_key.prefetch(keys);
     }
 
     /// Attaches `key` to lease `to`, or to none if that is zero, and detaches it from its old
@@ -114,21 +117,25 @@ impl Leases {
     }
 
     fn reattach_key(&mut self, key: &[u8], to: LeaseId) {
-        let from = self.by_key.get(key).unwrap_or_default();
-        if from == to {
-            return;
-        }
-        if let Some(old) = self.by_id.get_mut(&from) {
-            old.keys.remove(key);
-            self.by_key.remove(key);
-        }
         // The lease was checked before the write, except for a put that keeps the lease of a record
         // whose lease is gone (in a restored store): such a key is attached to none.
-        if let Some(new) = self.by_id.get_mut(&to) {
-            // A copy, since the request's bytes would keep the whole log entry in memory.
-            let key = Bytes::copy_from_slice(key);
-            new.keys.insert(key.clone());
-            self.by_key.insert(key, to);
+        let new = (!to.is_zero()).then(|| self.by_id.get_mut(&to));
+        let from = match new.flatten() {
+            Some(new) => {
+                let from = self.by_key.insert(key, to);
+                if from == Some(to) {
+                    return;
+                }
+                // A copy, since the request's bytes would keep the whole log entry in memory.
+                new.keys.insert(Bytes::copy_from_slice(key));
+                from
+            }
+            // A removal would copy shared nodes before it finds nothing.
+            None if !self.by_key.contains(key) => return,
+            None => self.by_key.remove(key),
+        };
+        if let Some(old) = from.and_then(|from| self.by_id.get_mut(&from)) {
+            old.keys.remove(key);
         }
     }
 
@@ -151,22 +158,21 @@ impl Leases {
     /// The entries of etcd's bucket of leases as they are now, in key order. Each is encoded when it
     /// is taken.
     pub(crate) fn lease_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
-        self.times_s
-            .clone()
-            .into_mapped(|id, (ttl, remaining_ttl)| {
-                let record = leasepb::Lease {
-                    id: *id as i64,
-                    ttl,
-                    remaining_ttl,
-                };
-                (id.to_be_bytes().to_vec(), record.encode_to_vec())
-            })
+        let times_s = self.times_s.clone().into_entries();
+        times_s.map(|(id, (ttl, remaining_ttl))| {
+            let record = leasepb::Lease {
+                id: head(&id) as i64,
+                ttl,
+                remaining_ttl,
+            };
+            (id, record.encode_to_vec())
+        })
     }
 
     /// The same for the attached keys, each with the id of its lease.
     pub(crate) fn key_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
-        let keys = self.by_key.clone();
-        keys.into_mapped(|key, id| (key.to_vec(), id.get().to_be_bytes().to_vec()))
+        let keys = self.by_key.clone().into_entries();
+        keys.map(|(key, id)| (key, id.get().to_be_bytes().to_vec()))
     }
 }
 
@@ -227,7 +233,7 @@ mod tests {
         for key in [b"c", b"a", b"b"] {
             leases.attach_key(key, LeaseId(1));
         }
-        let keys: Vec<_> = leases.revoke(LeaseId(1)).unwrap().into_iter().collect();
+        let keys = leases.revoke(LeaseId(1)).unwrap();
         assert_eq!(keys, [&b"a"[..], b"b", b"c"]);
         assert_eq!(leases.revoke(LeaseId(1)), Err(ApiError::LeaseNotFound));
         assert!(leases.by_key.is_empty());

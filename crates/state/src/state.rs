@@ -75,9 +75,14 @@ impl State {
         }
     }
 
-    /// See [`Mvcc::prefetch`].
+    /// Like [`Mvcc::prefetch`], also for the leases of the keys.
     pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
-        self.mvcc.prefetch(keys);
+        if !self.tables.leases.has_many_keys() {
+            return self.mvcc.prefetch(keys);
+        }
+        let keys = Vec::from_iter(keys.take(tenet_mvcc::PREFETCH_KEYS_MAX));
+        self.tables.leases.prefetch(&keys);
+        self.mvcc.prefetch(keys.into_iter());
     }
 
     /// Applies a committed entry that holds a request and returns its response.

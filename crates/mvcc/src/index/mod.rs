@@ -358,21 +358,25 @@ impl Tree {
     }
 
     /// Writes a tombstone for `key`, which must be alive. `guess` saves a search if it is right.
-    pub(crate) fn delete(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) {
+    /// Returns where the key was.
+    pub(crate) fn delete(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Path> {
         let located = self.locate(key, guess);
+        let path = located.map(|at| at.path);
         if let Some(at) = located
             && self.overwrite_in_place(at, rev, true).is_some()
         {
             self.update_summaries(at.path, |sum| sum.delete_key(rev));
-            return self.count_write(rev);
+            self.count_write(rev);
+            return path;
         }
-        self.write(key, rev, located.map(|at| at.path), |head| {
+        self.write(key, rev, path, |head| {
             assert!(
                 head.is_some_and(|head| !head.tombstone),
                 "tombstone at {rev} for a key that is not alive"
             );
             Entry::new(rev, 0, 0, true)
         });
+        path
     }
 
     /// Writes an entry of `key` that the caller has validated, above all revisions in the tree.

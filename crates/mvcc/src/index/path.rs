@@ -10,7 +10,7 @@ const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
 const TURNS_MAX: u8 = (u64::BITS / TURN_BITS) as u8;
 
 /// Where the head of a key was, or would have been.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Path {
     /// The child that is taken on each level, that of the root in the lowest bits.
     turns: u64,
@@ -89,6 +89,15 @@ impl Path {
             Ok(number)
         } else {
             Err(number)
+        }
+    }
+
+    /// A guess for the key that follows in its leaf.
+    pub(crate) fn next_key(self) -> Path {
+        Path {
+            number: self.number + u16::from(self.is_found),
+            is_found: true,
+            ..self
         }
     }
 
