@@ -8,6 +8,7 @@
 //! WAL directory (`--wal-dir`) if there is one.
 
 mod closer;
+mod cold_copy;
 mod pressure;
 mod scratch;
 mod segment;
@@ -22,6 +23,7 @@ pub(crate) use system::uninterrupted;
 use crate::metrics::DiskMetrics;
 use bytes::{Bytes, BytesMut};
 use closer::ClosedLater;
+use cold_copy::NewSegment;
 use rustix::fs::{Advice, fadvise};
 use rustix::io::{Errno, ReadWriteFlags};
 use segment::OpenSegment;
@@ -81,6 +83,8 @@ pub(crate) struct RealDisk {
     metrics: Arc<DiskMetrics>,
     sync: bool,
     steps: SyncSteps,
+    /// The last file that was created, if it is a segment of the store.
+    created: Option<NewSegment>,
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
@@ -101,6 +105,7 @@ impl RealDisk {
             metrics,
             sync,
             steps: SyncSteps::default(),
+            created: None,
             segment: None,
             only_appends: false,
             ample_bytes: SPACE_AMPLE_BYTES,
@@ -201,6 +206,7 @@ impl RealDisk {
             ignore_missing(fs::remove_file(full))?;
             return Err(error);
         }
+        self.created = NewSegment::begin(&path);
         self.open.insert(path, file);
         Ok(())
     }
@@ -238,11 +244,12 @@ impl RealDisk {
         if !self.sync {
             return Ok(());
         }
+        let is_cold = self.created.as_ref().is_some_and(|new| new.is_cold(path));
         let begin = Instant::now();
         let file = self.file(path)?;
         file.sync_data()?;
-        if is_index(path) {
-            // The index is not read before the next start. An error is harmless.
+        if is_cold || is_index(path) {
+            // An index is not read before the next start. An error is harmless.
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
         if path.as_str().starts_with(WAL_DIR) {
