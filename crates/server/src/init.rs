@@ -1,5 +1,5 @@
-//! Interaction with the init system and the kernel: readiness, signals, threads and the file
-//! descriptor limit.
+//! Interaction with the init system and the kernel: readiness, signals, threads, pages and the
+//! file descriptor limit.
 
 use crate::log;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -55,6 +55,13 @@ pub(crate) fn peer_runtime() -> Result<Runtime, String> {
 fn start(builder: &mut Builder) -> Result<Runtime, String> {
     let runtime = builder.enable_all().build();
     runtime.map_err(|error| format!("failed to start threads: {error}"))
+}
+
+/// Opts out of transparent huge pages, which many distributions give to every process. They hold on to
+/// memory that is free in part.
+pub(crate) fn keep_pages_small() {
+    // If this fails, the process only takes more memory.
+    let _ = nix::sys::prctl::set_thp_disable(true);
 }
 
 /// Raises the file descriptor limit to its maximum, as Go programs do, since each connection needs

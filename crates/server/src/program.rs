@@ -20,6 +20,7 @@ const START_FAILED: &str = "discovery failed";
 /// argument may be `gateway` or `grpc-proxy` instead.
 #[must_use]
 pub fn main(args: Vec<String>, called_as: &str) -> ExitCode {
+    init::keep_pages_small();
     if let Some(command) = proxies::find(&args) {
         return proxies::main(command, &args[1..], called_as);
     }

@@ -429,3 +429,11 @@ fn metrics_are_named_and_typed_as_etcds_and_the_list_is_complete() {
     let listed: Vec<&str> = include_str!("metrics.txt").lines().collect();
     assert_eq!(shared, listed, "update tests/metrics.txt");
 }
+
+#[test]
+fn a_member_takes_no_transparent_huge_pages() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (child, _, _) = start_etcd(&dir, |_| ());
+    let status = std::fs::read_to_string(format!("/proc/{}/status", child.0.id()));
+    assert!(!status.expect("it runs").contains("THP_enabled:\t1"));
+}
