@@ -104,6 +104,8 @@ mod tests {
             disk.sync_data(&to).unwrap();
         }
         // Not every system can evict a file, or counts what it fetches.
+        let has_counts = std::fs::read("/proc/thread-self/io").is_ok();
+        assert_eq!(Counts::of_thread().is_some(), has_counts);
         let is_evicted = was_fetched[2];
         assert_eq!(was_fetched, [false, false, is_evicted, is_evicted]);
     }
