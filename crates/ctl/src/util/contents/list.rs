@@ -1,6 +1,7 @@
 //! `snapshot list`: prints which keys there are, or how many below each directory.
 
 use std::io::{BufWriter, Write as _};
+use tenet_base::key_head::common_len;
 
 use tenet_cli::flag;
 use tenet_cli::print::size::bytes_si;
@@ -78,7 +79,7 @@ fn groups(keys: Vec<(Vec<u8>, Numbers)>, from: usize) -> Vec<(Vec<u8>, Numbers)>
         return keys;
     };
     // Keys are sorted, so what the first and the last have in common, all have.
-    let same = first.iter().zip(last).take_while(|(a, b)| a == b).count();
+    let same = common_len(first, last);
     let all = first[..same].iter().rposition(|byte| *byte == b'/');
     let depth = all.map_or(0, |slash| slash + 1).max(from);
     let mut groups: Vec<(Vec<u8>, Numbers)> = Vec::new();
