@@ -20,6 +20,7 @@
 //! USENIX ATC 2020). The one exception is a lack of space ([`DiskError::no_space`]) while writing a
 //! file that no durable file refers to yet: such a file may be discarded and written again later.
 
+use crate::cores::{Cores, OneCore};
 use bytes::Bytes;
 use std::fmt;
 use std::sync::Arc;
@@ -272,6 +273,11 @@ pub trait DiskView {
     /// and changes no result.
     fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
         let _ = (path, offset, len);
+    }
+
+    /// The cores on which a start decodes what it reads here. They change no result.
+    fn cores(&self) -> &dyn Cores {
+        &OneCore
     }
 
     /// The space of the file system that `path` is on, or would be on.

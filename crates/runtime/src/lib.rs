@@ -8,6 +8,7 @@ mod auth;
 mod background;
 mod cause;
 mod clock;
+mod cores;
 mod data_dir;
 mod disk;
 mod downgrade;

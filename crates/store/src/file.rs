@@ -18,7 +18,7 @@ use crate::{ReadError, Rev, varint};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use std::fmt;
 use tenet_base::crc;
-use tenet_base::disk::{DiskOp, DiskView, FilePath};
+use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath};
 
 /// The number of a file of the store; never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -255,27 +255,36 @@ pub(crate) fn announce_directory(view: &dyn DiskView, dir: &FilePath, meta: &Seg
     view.read_ahead(&path, meta.bytes.saturating_sub(len), len);
 }
 
-/// Reads the directory of a file, which must be the one that `meta` describes.
-pub(crate) fn read_directory(
+/// Checks that a file is there, with the length that `meta` describes.
+pub(crate) fn check_len(
     view: &dyn DiskView,
-    dir: &FilePath,
+    path: &FilePath,
     meta: &SegmentMeta,
-) -> Result<Directory, ReadError> {
-    let path = path(dir, FileKind::Segment, meta.id);
-    let damaged = |offset: u64, reason: &str| ReadError::damaged(&path, offset, reason);
-    let len = view.len(&path)?;
-    let Some(len) = len else {
+) -> Result<(), ReadError> {
+    let damaged = |offset: u64, reason: &str| ReadError::damaged(path, offset, reason);
+    let Some(len) = view.len(path)? else {
         return Err(damaged(0, "the file is missing, but the manifest names it"));
     };
     if len != meta.bytes || len < HEADER_BYTES + FOOTER_BYTES as u64 {
         let reason = format!("the file has {len} bytes, the manifest says {}", meta.bytes);
         return Err(damaged(len.min(meta.bytes), &reason));
     }
-    if view.read_at(&path, 0, HEADER_BYTES as usize)? != header(meta.id)[..] {
+    Ok(())
+}
+
+/// Reads the directory of a file that has passed [`check_len`]. It must be the one that `meta` describes.
+/// `read` takes an offset and a length.
+pub(crate) fn read_directory(
+    read: impl Fn(u64, usize) -> Result<Bytes, DiskError>,
+    path: &FilePath,
+    meta: &SegmentMeta,
+) -> Result<Directory, ReadError> {
+    let damaged = |offset: u64, reason: &str| ReadError::damaged(path, offset, reason);
+    if read(0, HEADER_BYTES as usize)? != header(meta.id)[..] {
         return Err(damaged(0, "its header is wrong"));
     }
-    let at = len - FOOTER_BYTES as u64;
-    let found = view.read_at(&path, at, FOOTER_BYTES)?;
+    let at = meta.bytes - FOOTER_BYTES as u64;
+    let found = read(at, FOOTER_BYTES)?;
     let number = |from: usize| {
         let bytes = found
             .get(from..from + 8)
@@ -292,7 +301,7 @@ pub(crate) fn read_directory(
     if offset < HEADER_BYTES || offset.checked_add(directory_len) != Some(at) {
         return Err(damaged(at, "its directory is not where the footer says"));
     }
-    let encoded = view.read_at(&path, offset, directory_len as usize)?;
+    let encoded = read(offset, directory_len as usize)?;
     if crc::crc32c(&encoded) != sum {
         return Err(damaged(
             offset,

@@ -1,11 +1,13 @@
 //! Opens a store from its files.
 
-use crate::file;
+use crate::file::{self, SegmentMeta};
 use crate::manifest::{Manifest, strays};
 use crate::segment::{Segment, Stored};
 use crate::segments::Store;
 use crate::{FileKind, ReadError};
-use tenet_base::disk::{DiskView, FilePath};
+use std::sync::Arc;
+use tenet_base::cores::map_in_order;
+use tenet_base::disk::{DiskView, FilePath, FileReader};
 
 /// Segments whose directories the medium reads while an earlier one is decoded.
 const SEGMENTS_AHEAD: usize = 32;
@@ -93,19 +95,28 @@ pub fn open(view: &dyn DiskView, dir: &FilePath) -> Result<Found, OpenError> {
     Ok(Found { store, strays })
 }
 
-fn open_files(
+fn open_segments(
     view: &dyn DiskView,
     dir: &FilePath,
-    manifest: Manifest,
-) -> Result<Opened, OpenError> {
-    let mut segments: Vec<Segment> = Vec::with_capacity(manifest.segments.len());
-    let mut ahead = manifest.segments.iter();
+    metas: &[SegmentMeta],
+) -> Result<Vec<Segment>, ReadError> {
+    let mut ahead = metas.iter();
     let announce = |meta| file::announce_directory(view, dir, meta);
     ahead.by_ref().take(SEGMENTS_AHEAD).for_each(announce);
-    for meta in &manifest.segments {
+    let files = metas.iter().map(|meta| {
         ahead.by_ref().take(1).for_each(announce);
-        let directory = file::read_directory(view, dir, meta)?;
         let path = file::path(dir, FileKind::Segment, meta.id);
+        file::check_len(view, &path, meta)?;
+        Ok((view.open(&path)?, path, meta))
+    });
+    let read = |opened: Result<(Arc<dyn FileReader>, _, _), ReadError>| {
+        let (reader, path, meta) = opened?;
+        let directory = file::read_directory(|offset, len| reader.read(offset, len), &path, meta);
+        directory.map(|directory| (directory, path, reader))
+    };
+    let mut segments: Vec<Segment> = Vec::with_capacity(metas.len());
+    map_in_order(view.cores(), files, read, |read| {
+        let (directory, path, reader) = read?;
         if let Some(before) = segments.last() {
             let before = before.directory();
             let last = before.rev(before.len() - 1);
@@ -114,12 +125,21 @@ fn open_files(
                     "it begins with record {}, the segment before it ends with {last}",
                     directory.first()
                 );
-                return Err(ReadError::damaged(&path, 0, reason).into());
+                return Err(ReadError::damaged(&path, 0, reason));
             }
         }
-        let reader = view.open(&path).map_err(ReadError::from)?;
         segments.push(Segment::stored(directory, Stored::new(path, reader)));
-    }
+        Ok(())
+    })?;
+    Ok(segments)
+}
+
+fn open_files(
+    view: &dyn DiskView,
+    dir: &FilePath,
+    manifest: Manifest,
+) -> Result<Opened, OpenError> {
+    let segments = open_segments(view, dir, &manifest.segments)?;
     let sides = [
         (FileKind::Tables, manifest.tables),
         (FileKind::Index, manifest.index.file),

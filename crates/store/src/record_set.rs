@@ -10,6 +10,18 @@ pub struct RecordSet {
 }
 
 impl RecordSet {
+    /// Adds the next segment, which has `len` records, with the slots that are `wanted`.
+    #[inline]
+    pub(crate) fn push_segment(&mut self, len: usize, mut wanted: impl FnMut(usize) -> bool) {
+        let mut words = vec![0; len.div_ceil(64)];
+        for (word, first) in words.iter_mut().zip((0..len).step_by(64)) {
+            let slots = first..len.min(first + 64);
+            *word = slots.fold(0, |bits, at| bits | u64::from(wanted(at)) << (at % 64));
+            self.len += word.count_ones() as usize;
+        }
+        self.segments.push(words);
+    }
+
     /// Adds a place. Returns whether it was new.
     #[inline]
     pub fn insert(&mut self, place: Place) -> bool {

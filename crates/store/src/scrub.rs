@@ -249,7 +249,14 @@ fn check_frame(
     segment: &Segment,
     meta: &SegmentMeta,
 ) -> (u64, Option<Damage>) {
-    let read = file::read_directory(&Medium(view), dir, meta);
+    let path = file::path(dir, FileKind::Segment, meta.id);
+    let read = file::check_len(view, &path, meta).and_then(|()| {
+        file::read_directory(
+            |offset, len| view.read_medium(&path, offset, len),
+            &path,
+            meta,
+        )
+    });
     let bytes = meta.bytes - segment.directory().data_bytes() as u64;
     let damage = read
         .err()

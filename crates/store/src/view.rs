@@ -1,7 +1,7 @@
 //! The readers' side of the store: an immutable list of segments.
 
 use crate::segment::{Block, Place, Record, RecordInfo, Segment};
-use crate::{ReadError, ReadMode, Records, Rev};
+use crate::{ReadError, ReadMode, RecordSet, Records, Rev};
 use bytes::Bytes;
 use std::sync::Arc;
 
@@ -159,21 +159,20 @@ impl View {
         }
     }
 
-    /// Calls `see` for all records, oldest first, with the revision, whether it is a tombstone, and the
-    /// place. That is faster than [`View::scan_infos`].
+    /// The records that are `wanted`. It is asked for all, oldest first, with the revision, whether it is a
+    /// tombstone, and the place. That is faster than [`View::scan_infos`].
     #[inline]
-    pub fn for_each_place(&self, mut see: impl FnMut(Rev, bool, Place)) {
+    pub fn select(&self, mut wanted: impl FnMut(Rev, bool, Place) -> bool) -> RecordSet {
+        let mut set = RecordSet::default();
         for (placed, segment) in self.sealed.iter().chain(&*self.tail).zip(0..) {
             let directory = placed.segment.directory();
-            for at in 0..directory.len() {
+            set.push_segment(directory.len(), |at| {
                 let slot = at as u32;
-                see(
-                    directory.rev(at),
-                    directory.is_tombstone(at),
-                    Place { segment, slot },
-                );
-            }
+                let place = Place { segment, slot };
+                wanted(directory.rev(at), directory.is_tombstone(at), place)
+            });
         }
+        set
     }
 
     /// Like [`View::scan`], but returns metadata without reading any record.

@@ -3,10 +3,11 @@
 use super::inner::Sep;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
-    Summary, Tree, filled,
+    Node, Summary, Tree, filled,
 };
+use tenet_store::Rev;
 
-/// Builds an index from entries in order of (key ascending, revision descending).
+/// Builds leaves from entries in order of (key ascending, revision descending).
 #[derive(Debug, Default)]
 pub(crate) struct Builder {
     /// The keys of the current leaf, one after the other, and where each starts.
@@ -56,18 +57,50 @@ impl Builder {
         self.key_bytes.clear();
     }
 
-    /// The index of all entries added.
-    pub(crate) fn finish(mut self) -> Tree {
-        if self.entries.is_empty() {
-            return Tree::default();
+    /// The leaves of all entries added.
+    pub(crate) fn finish(mut self) -> Built {
+        if !self.entries.is_empty() {
+            self.end_leaf();
         }
-        self.end_leaf();
-        let mut level = self.leaves;
+        Built(self.leaves)
+    }
+}
+
+/// Leaves in order, each but the first with the separator before it.
+#[derive(Debug, Default)]
+pub(crate) struct Built(Vec<(Option<Sep>, Child)>);
+
+impl Built {
+    /// Adds the leaves of the next entries, which may go on with the history of the last key. If they do
+    /// not come after these, the error is the revision of their first.
+    pub(crate) fn append(&mut self, mut next: Built) -> Result<(), Rev> {
+        if let (Some((_, last)), Some((sep, first))) = (self.0.last(), next.0.first_mut()) {
+            let (Node::Leaf(left), Node::Leaf(right)) = (&last.node, &first.node) else {
+                unreachable!("only leaves were built");
+            };
+            let (end, rev) = (left.entries().len() - 1, right.entries().at(0).rev());
+            let order = left.key_of(end).cmp_bytes(&right.key_of(0).to_vec());
+            if order.then(rev.cmp(&left.entries().at(end).rev())).is_ge() {
+                return Err(rev);
+            }
+            *sep = Some(Sep::between(left.key_of(end), right.key_of(0), rev));
+            if order.is_eq() {
+                *first = Child::new(right.part(0..right.entries().len(), true));
+            }
+        }
+        self.0.append(&mut next.0);
+        Ok(())
+    }
+
+    /// The index of these leaves.
+    pub(crate) fn into_tree(self) -> Tree {
+        let mut level = self.0;
         while level.len() > 1 {
             level = parents(level);
         }
-        let (_, root) = level.pop().expect("one is left");
-        Tree::of(root)
+        level
+            .pop()
+            .map_or_else(Tree::default, |(_, root)| Tree::of(root))
     }
 }
 

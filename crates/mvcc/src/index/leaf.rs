@@ -255,7 +255,7 @@ impl Leaf {
     }
 
     /// A leaf of some of the entries.
-    fn part(&self, part: Range<usize>, continues: bool) -> Leaf {
+    pub(super) fn part(&self, part: Range<usize>, continues: bool) -> Leaf {
         let entries = self.entries();
         let [first, last] = [part.start, part.end - 1].map(|at| usize::from(entries.key(at)));
         let layout = entries.layout().of_part(part.len());

@@ -41,7 +41,7 @@ mod summary;
 mod tests;
 mod visit;
 
-pub(crate) use build::Builder;
+pub(crate) use build::{Builder, Built};
 use inner::{Inner, Sep};
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;

@@ -2,8 +2,8 @@
 
 use super::check::{Shape, check, totals};
 use super::{
-    Builder, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path, Position,
-    PruneAt, SharedTree, Tree, filled,
+    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path,
+    Position, PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -342,7 +342,7 @@ fn hundred_keys() -> Tree {
         let key = format!("{number:03}");
         builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
     }
-    builder.finish()
+    builder.finish().into_tree()
 }
 
 /// The sub-revision is one that the revoke of a large lease has.
@@ -524,15 +524,23 @@ fn a_built_index_equals_the_written_one() {
             };
             twin.write(&key, Rev::new(twin.main, 0), rng.below(4) == 0);
         }
-        let mut builder = Builder::default();
+        let (mut all, mut builder) = (Built::default(), Builder::default());
         let mut last = None;
         for ((key, _), entry) in &twin.model {
+            // Parts end anywhere, also within the history of a key, and may be empty.
+            while rng.below(20) < seed {
+                all.append(std::mem::take(&mut builder).finish()).unwrap();
+                last = None;
+            }
             builder.push(key, last.replace(key) == Some(key), *entry);
         }
-        twin.tree = builder.finish();
+        all.append(builder.finish()).unwrap();
+        twin.tree = all.into_tree();
         twin.compare(&mut rng);
         twin.main += 1;
         twin.write(b"k/hot", Rev::new(twin.main, 0), false);
+        twin.compare(&mut rng);
+        compact(&mut twin, &mut rng);
         twin.compare(&mut rng);
     }
 }

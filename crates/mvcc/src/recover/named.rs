@@ -8,131 +8,187 @@ use tenet_store::{Place, RecordSet, Rev, View};
 
 /// Revisions that can be marked, for each record of the store. So marks take at most two bytes for it.
 const REVISIONS_PER_RECORD: u64 = 8;
-/// The two bits of a mark.
-const NAMED: u8 = 1;
-const TOMBSTONE: u8 = 2;
-const MARKS_PER_BYTE: usize = 4;
-/// Marks that are set together, so that their cache misses overlap.
-const WAITING_MAX: usize = if cfg!(test) { 3 } else { 256 };
 
-/// The records that an index names.
-pub(super) struct Named<'a> {
+/// Which revisions have a mark.
+#[derive(Clone, Copy)]
+pub(super) struct Numbering<'a> {
     view: &'a View,
     /// The revision of the first mark. Those of the following marks descend.
     newest: i64,
-    marks: Vec<u8>,
-    /// Marks that are not set yet: the number and the bits of each.
-    waiting: Vec<(usize, u8)>,
-    /// The records that were found, and those of them that are named as tombstones.
-    found: RecordSet,
-    tombstones: RecordSet,
-    last_found: Option<Place>,
+    marks: u32,
 }
 
-impl<'a> Named<'a> {
-    /// For an index up to revision `newest` of a store with so many records.
+impl<'a> Numbering<'a> {
+    /// For an index up to revision `newest`, which is positive, of a store with so many records.
     pub(super) fn new(view: &'a View, newest: i64, records: u64) -> Self {
-        let newest = newest.max(0);
-        let marks = (records * REVISIONS_PER_RECORD).min(newest as u64) as usize;
-        Named {
+        let marks = (records * REVISIONS_PER_RECORD).min(newest as u64);
+        let marks = u32::try_from(marks).unwrap_or(u32::MAX);
+        Numbering {
             view,
             newest,
-            marks: vec![0; marks.div_ceil(MARKS_PER_BYTE)],
-            waiting: Vec::with_capacity(WAITING_MAX),
-            found: RecordSet::default(),
-            tombstones: RecordSet::default(),
-            last_found: None,
+            marks,
         }
     }
 
-    /// The number of the mark of a revision, if it can be marked.
+    /// The number of the mark of a revision, if it has one.
     #[inline]
-    fn number_of(&self, rev: Rev) -> Option<usize> {
-        let at = usize::try_from(self.newest - rev.main).ok();
-        at.filter(|at| rev.sub == 0 && at / MARKS_PER_BYTE < self.marks.len())
+    fn number_of(self, rev: Rev) -> Option<u32> {
+        let number = u32::try_from(self.newest - rev.main).ok();
+        number.filter(|number| rev.sub == 0 && *number < self.marks)
     }
 
-    /// The byte with a mark, and the shift in it.
-    #[inline]
-    fn mark(&mut self, number: usize) -> (&mut u8, usize) {
-        let byte = &mut self.marks[number / MARKS_PER_BYTE];
-        (byte, 2 * (number % MARKS_PER_BYTE))
+    fn rev_of(self, number: u32) -> Rev {
+        Rev::new(self.newest - i64::from(number), 0)
     }
+}
 
-    fn rev_of(&self, number: usize) -> Rev {
-        Rev::new(self.newest - number as i64, 0)
-    }
+/// What some entries name.
+#[derive(Default)]
+pub(super) struct Names {
+    /// The numbers of marks, and those of them that are named as tombstones.
+    marked: Vec<u32>,
+    marked_tombstones: Vec<u32>,
+    /// The records without a mark, and whether they are named as tombstones.
+    found: Vec<(Rev, Place, bool)>,
+}
 
-    /// Adds what an entry names. An error may be that of an earlier entry.
+impl Names {
+    /// Adds what an entry names.
     #[inline]
-    pub(super) fn insert(&mut self, rev: Rev, tombstone: bool) -> Result<(), String> {
-        let Some(number) = self.number_of(rev) else {
-            return self.search(rev, tombstone);
+    pub(super) fn push(
+        &mut self,
+        numbering: Numbering<'_>,
+        rev: Rev,
+        tombstone: bool,
+    ) -> Result<(), String> {
+        let Some(number) = numbering.number_of(rev) else {
+            return self.search(numbering, rev, tombstone);
         };
-        let bits = NAMED | (TOMBSTONE * u8::from(tombstone));
-        self.waiting.push((number, bits));
-        match self.waiting.len() {
-            WAITING_MAX => self.set_waiting(),
-            _ => Ok(()),
-        }
-    }
-
-    fn set_waiting(&mut self) -> Result<(), String> {
-        while let Some((number, bits)) = self.waiting.pop() {
-            let (byte, shift) = self.mark(number);
-            if *byte >> shift & NAMED != 0 {
-                return Err(mismatch(self.rev_of(number)));
-            }
-            *byte |= bits << shift;
+        self.marked.push(number);
+        if tombstone {
+            self.marked_tombstones.push(number);
         }
         Ok(())
     }
 
-    fn search(&mut self, rev: Rev, tombstone: bool) -> Result<(), String> {
-        self.last_found = self.view.place_near(rev, self.last_found);
-        let place = self.last_found.ok_or_else(|| lacking(rev))?;
-        if !self.found.insert(place) {
-            return Err(mismatch(rev));
+    fn search(
+        &mut self,
+        numbering: Numbering<'_>,
+        rev: Rev,
+        tombstone: bool,
+    ) -> Result<(), String> {
+        let Numbering { view, newest, .. } = numbering;
+        if rev.main > newest {
+            return Err(format!("entry {rev} is above revision {newest}"));
         }
-        if tombstone {
-            self.tombstones.insert(place);
+        let near = self.found.last().map(|(_, place, _)| *place);
+        let place = view.place_near(rev, near).ok_or_else(|| lacking(rev))?;
+        self.found.push((rev, place, tombstone));
+        Ok(())
+    }
+}
+
+/// A bit for each mark.
+struct Marks(Vec<u64>);
+
+impl Marks {
+    fn new(len: u32) -> Marks {
+        Marks(vec![0; len.div_ceil(64) as usize])
+    }
+
+    #[inline]
+    fn contains(&self, number: u32) -> bool {
+        self.0[number as usize / 64] >> (number % 64) & 1 != 0
+    }
+
+    /// Sets marks, up to the first that was set before. The loop is short, so that its cache misses overlap.
+    fn set(&mut self, numbers: &[u32]) -> Result<(), u32> {
+        let words = &mut self.0[..];
+        for &number in numbers {
+            let (word, bit) = (&mut words[number as usize / 64], 1 << (number % 64));
+            if *word & bit != 0 {
+                return Err(number);
+            }
+            *word |= bit;
         }
+        Ok(())
+    }
+}
+
+/// The records that an index names.
+pub(super) struct Named<'a> {
+    numbering: Numbering<'a>,
+    marked: Marks,
+    marked_tombstones: Marks,
+    found: RecordSet,
+    found_tombstones: RecordSet,
+    entries: u64,
+}
+
+impl<'a> Named<'a> {
+    pub(super) fn new(numbering: Numbering<'a>) -> Self {
+        Named {
+            numbering,
+            marked: Marks::new(numbering.marks),
+            marked_tombstones: Marks::new(numbering.marks),
+            found: RecordSet::default(),
+            found_tombstones: RecordSet::default(),
+            entries: 0,
+        }
+    }
+
+    /// How many were added.
+    pub(super) fn entries(&self) -> u64 {
+        self.entries
+    }
+
+    /// Adds what some entries name. No record may be named twice.
+    pub(super) fn add(&mut self, names: &Names) -> Result<(), String> {
+        let set = self.marked.set(&names.marked);
+        let set = set.and_then(|()| self.marked_tombstones.set(&names.marked_tombstones));
+        set.map_err(|number| mismatch(self.numbering.rev_of(number)))?;
+        for &(rev, place, tombstone) in &names.found {
+            if !self.found.insert(place) {
+                return Err(mismatch(rev));
+            }
+            if tombstone {
+                self.found_tombstones.insert(place);
+            }
+        }
+        self.entries += (names.marked.len() + names.found.len()) as u64;
         Ok(())
     }
 
     /// Compares all that was added with the records.
     pub(super) fn check(&mut self) -> Result<(), String> {
-        self.set_waiting()?;
-        let mut wrong = None;
-        self.view.for_each_place(|rev, tombstone, place| {
-            if self.take(rev, place) == Some(!tombstone) {
+        let (numbering, mut wrong) = (self.numbering, None);
+        self.found = numbering.view.select(|rev, tombstone, place| {
+            let [is_named, as_tombstone] = match numbering.number_of(rev) {
+                Some(at) => [
+                    self.marked.contains(at),
+                    self.marked_tombstones.contains(at),
+                ],
+                None => [
+                    self.found.contains(place),
+                    self.found_tombstones.contains(place),
+                ],
+            };
+            if as_tombstone != tombstone && is_named {
                 wrong.get_or_insert(rev);
             }
+            is_named
         });
         if let Some(rev) = wrong {
             return Err(mismatch(rev));
         }
-        let Some(left) = self.marks.iter().position(|byte| *byte != 0) else {
+        // No two entries name the same record, so the count tells whether each has one.
+        if self.found.len() as u64 == self.entries {
             return Ok(());
-        };
-        let at = left * MARKS_PER_BYTE + self.marks[left].trailing_zeros() as usize / 2;
-        Err(lacking(self.rev_of(at)))
-    }
-
-    /// Whether a record is named as a tombstone; `None` if it is not named. Turns its mark into a find.
-    #[inline]
-    fn take(&mut self, rev: Rev, place: Place) -> Option<bool> {
-        let Some(number) = self.number_of(rev) else {
-            let is_named = self.found.contains(place);
-            return is_named.then(|| self.tombstones.contains(place));
-        };
-        let (byte, shift) = self.mark(number);
-        let bits = *byte >> shift;
-        *byte &= !((NAMED | TOMBSTONE) << shift);
-        (bits & NAMED != 0).then(|| {
-            self.found.insert(place);
-            bits & TOMBSTONE != 0
-        })
+        }
+        let marked = (0..numbering.marks).filter(|number| self.marked.contains(*number));
+        let mut revs = marked.map(|number| numbering.rev_of(number));
+        let left = revs.find(|rev| numbering.view.info(*rev).is_none());
+        Err(lacking(left.expect("entries without a mark were searched")))
     }
 
     /// The records, after [`Named::check`].
@@ -182,10 +238,16 @@ mod tests {
             entries.push(last);
 
             let view = store.view();
-            let mut named = Named::new(&view, 23, rng.below(4));
-            let is_marked = named.number_of(rev).is_some();
-            let mut each = entries.iter();
-            let added = each.try_for_each(|&(rev, tombstone)| named.insert(rev, tombstone));
+            let numbering = Numbering::new(&view, 23, rng.below(4));
+            let mut named = Named::new(numbering);
+            let is_marked = numbering.number_of(rev).is_some();
+            let added = entries.chunks(3).try_for_each(|chunk| {
+                let mut names = Names::default();
+                for &(rev, tombstone) in chunk {
+                    names.push(numbering, rev, tombstone)?;
+                }
+                named.add(&names)
+            });
             assert_eq!(added.and_then(|()| named.check()), expected);
             if expected.is_ok() {
                 let found = named.into_records();

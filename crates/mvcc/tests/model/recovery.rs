@@ -3,7 +3,9 @@
 use crate::files::{flush, rewrite};
 use bytes::Bytes;
 use proptest::prelude::*;
-use tenet_base::disk::FilePath;
+use std::sync::Arc;
+use tenet_base::cores::Cores;
+use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, LeaseId, Rng, Term};
@@ -38,13 +40,60 @@ fn store() -> Mvcc {
     mvcc
 }
 
+fn everything() -> RangeRequest {
+    RangeRequest {
+        key: Bytes::from_static(&[0]),
+        range_end: Bytes::from_static(&[0]),
+        ..RangeRequest::default()
+    }
+}
+
 fn flushed(mvcc: &mut Mvcc) -> MemoryDisk {
     let mut disk = MemoryDisk::default();
     flush(mvcc, &mut disk, true, |_| {});
     disk
 }
 
+/// A disk of a machine with four cores. The other tests of recovery have one.
+struct FourCores<'a>(&'a MemoryDisk);
+
+impl Cores for FourCores<'_> {
+    fn helpers(&self) -> usize {
+        3
+    }
+
+    fn together(&self, helpers: usize, help: &(dyn Fn() + Sync), own: &mut dyn FnMut()) {
+        std::thread::scope(|scope| {
+            (0..helpers).for_each(|_| drop(scope.spawn(help)));
+            own();
+        });
+    }
+}
+
+impl DiskView for FourCores<'_> {
+    fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
+        self.0.list(dir)
+    }
+
+    fn len(&self, path: &FilePath) -> Result<Option<u64>, DiskError> {
+        self.0.len(path)
+    }
+
+    fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.0.read_at(path, offset, len)
+    }
+
+    fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
+        self.0.open(path)
+    }
+
+    fn cores(&self) -> &dyn Cores {
+        self
+    }
+}
+
 fn recover(disk: &MemoryDisk) -> Result<Mvcc, ReadError> {
+    let disk = &FourCores(disk);
     let found = tenet_store::open(disk, &FilePath::new("store")).expect("intact files");
     Mvcc::recover(disk, found.store.expect("a store"))
 }
@@ -67,7 +116,7 @@ fn recover_with(disk: &MemoryDisk, index: &[u8]) -> Result<Mvcc, ReadError> {
     let mut disk = disk.clone();
     let path = index_path(&disk);
     *disk.contents(&path).expect("there") = index.to_vec();
-    Mvcc::recover(&disk, opened.store.take().expect("a store"))
+    Mvcc::recover(&FourCores(&disk), opened.store.take().expect("a store"))
 }
 
 fn chunks(stream: &[u8]) -> Vec<Chunk> {
@@ -215,6 +264,81 @@ fn contents_that_contradict_each_other_are_refused() {
     assert!(why.contains("too many"), "{why}");
 }
 
+/// Gives each entry of [`store`] a chunk of its own, and adds an empty one.
+fn spread_entries(chunks: &mut Vec<(u8, Vec<u8>)>) {
+    let entries: [&[u8]; 7] = [
+        b"\x00\x05a/one\x05\x00\x03\x02",
+        b"\x00\x05a/one\x02\x00\x00\x01",
+        b"\x00\x05a/two\x03\x00\x00\x01",
+        b"\x00\x01b\x07\x01",
+        b"",
+        b"\x00\x01b\x04\x00\x00\x01",
+        b"\x00\x01c\x06\x00\x00\x01",
+    ];
+    chunks.splice(ENTRIES..END, entries.map(|entry| (2, entry.to_vec())));
+}
+
+#[test]
+fn the_history_of_a_key_goes_on_in_the_next_chunk() {
+    let mut mvcc = store();
+    let mut disk = flushed(&mut mvcc);
+    let mut chunks = payloads(&mut disk);
+    spread_entries(&mut chunks);
+    let recovered = recover_with(&disk, &framed(&chunks)).expect("intact");
+    let [left, right] = [mvcc, recovered].map(|mut mvcc| {
+        put(&mut mvcc, "a/one");
+        put(&mut mvcc, "b");
+        mvcc.publish(Index(11), Term(2));
+        let view = mvcc.views().load();
+        Vec::from_iter((4..=9).map(|revision| {
+            let all = view.range(&RangeRequest {
+                revision,
+                ..everything()
+            });
+            all.expect("not compacted")
+        }))
+    });
+    assert_eq!(left, right);
+}
+
+#[test]
+fn chunks_that_contradict_each_other_are_refused() {
+    for (swapped, rev) in [([0, 1], "5.0"), ([1, 2], "2.0"), ([3, 5], "7.0")] {
+        let (_, why) = refused(|chunks| {
+            spread_entries(chunks);
+            chunks[ENTRIES..].swap(swapped[0], swapped[1]);
+        });
+        assert_eq!(why, format!("entry {rev} is out of order"));
+    }
+    // The last entry names the record of the first.
+    let (_, why) = refused(|chunks| {
+        spread_entries(chunks);
+        chunks[ENTRIES + 6].1[3] = 5;
+    });
+    assert_eq!(why, "entry 5.0 does not match its record");
+}
+
+/// Pieces of them end by count and by bytes, both within one transaction.
+#[test]
+fn records_behind_the_index_come_back_whatever_their_lengths() {
+    let mut mvcc = store();
+    let mut disk = flushed(&mut mvcc);
+    let mut txn = mvcc.begin();
+    let lens = [1; 5_000]
+        .into_iter()
+        .chain([3 << 20, 0, 900_000, 3 << 20, 1]);
+    for (number, len) in lens.enumerate() {
+        txn.put(&number.to_string().into(), &vec![7; len].into(), LeaseId(0));
+    }
+    txn.end();
+    mvcc.publish(Index(10), Term(2));
+    flush(&mut mvcc, &mut disk, false, |_| {});
+    let recovered = recover(&disk).expect("intact");
+    assert_eq!(recovered.store().appended_since_index(), 5_005);
+    let all = |mvcc: &Mvcc| mvcc.views().load().range(&everything()).expect("readable");
+    assert!(all(&mvcc) == all(&recovered));
+}
+
 #[test]
 fn an_index_that_another_history_wrote_is_refused() {
     let mut mvcc = store();
@@ -242,11 +366,6 @@ fn a_large_store_comes_back_from_index_and_records() {
     let mut mvcc = Mvcc::default();
     let mut disk = MemoryDisk::default();
     let mut rng = SplitMix64::new(3);
-    let everything = RangeRequest {
-        key: Bytes::from_static(&[0]),
-        range_end: Bytes::from_static(&[0]),
-        ..RangeRequest::default()
-    };
     for round in 1..=12u64 {
         for _ in 0..4_000 {
             let mut txn = mvcc.begin();
@@ -274,8 +393,8 @@ fn a_large_store_comes_back_from_index_and_records() {
         while recovered.step_maintenance(10_000) {}
         let (left, right) = (mvcc.views().load(), recovered.views().load());
         assert_eq!(
-            left.range(&everything),
-            right.range(&everything),
+            left.range(&everything()),
+            right.range(&everything()),
             "round {round}"
         );
         assert_eq!(left.hash_all(1), right.hash_all(1));

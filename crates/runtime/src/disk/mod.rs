@@ -14,6 +14,7 @@ mod scratch;
 mod segment;
 mod sync_steps;
 mod system;
+mod view;
 
 pub use closer::remove_large_file;
 pub(crate) use pressure::LogPressure;
@@ -21,28 +22,20 @@ pub(crate) use scratch::ScratchFile;
 pub(crate) use system::uninterrupted;
 
 use crate::metrics::DiskMetrics;
-use bytes::{Bytes, BytesMut};
 use closer::ClosedLater;
 use cold_copy::NewSegment;
 use rustix::fs::{Advice, fadvise};
-use rustix::io::{Errno, ReadWriteFlags};
 use segment::OpenSegment;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, IoSliceMut};
-use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use sync_steps::SyncSteps;
-use system::{
-    create_dir, fill, ignore_missing, list, lock, open_without_access_times, read_past_cache,
-    reserve,
-};
-use tenet_base::disk::{
-    Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
-};
+use system::{create_dir, ignore_missing, lock, reserve};
+use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, DiskView, FilePath, Token};
 use tenet_base::limits::SPACE_AMPLE_BYTES;
 
 /// The part of the data directory that `--wal-dir` moves elsewhere.
@@ -50,8 +43,6 @@ const WAL_DIR: &str = "member/wal";
 const MEMBER_DIR: &str = "member";
 /// The extension of the store's index files.
 const INDEX_ENDING: &str = ".index";
-/// `RWF_DONTCACHE` of Linux 6.14.
-const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
 
 /// Where the files of a member are.
 #[derive(Clone, Debug)]
@@ -335,112 +326,6 @@ impl Disk for RealDisk {
     }
 }
 
-impl DiskView for RealDisk {
-    fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
-        list(&self.roots.locate(dir)).map_err(|error| disk_error("list", dir.clone(), &error))
-    }
-
-    fn len(&self, path: &FilePath) -> Result<Option<u64>, DiskError> {
-        match fs::metadata(self.roots.locate(path)) {
-            Ok(metadata) => Ok(Some(metadata.len())),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(disk_error("read length of", path.clone(), &error)),
-        }
-    }
-
-    fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let read = || -> io::Result<Bytes> {
-            let file = File::open(self.roots.locate(path))?;
-            // Never allocate what the file does not hold.
-            let rest = file.metadata()?.len().saturating_sub(offset);
-            let mut buffer = BytesMut::zeroed(len.min(rest as usize));
-            let filled = fill(&mut buffer, |target, at| file.read_at(target, offset + at))?;
-            buffer.truncate(filled);
-            Ok(buffer.freeze())
-        };
-        read().map_err(|error| disk_error("read", path.clone(), &error))
-    }
-
-    fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
-        let file = open_without_access_times(&self.roots.locate(path));
-        let file = file.map_err(|error| disk_error("open", path.clone(), &error))?;
-        Ok(Arc::new(OpenFile {
-            path: path.clone(),
-            file: file.into(),
-        }))
-    }
-
-    fn read_medium(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        match read_past_cache(&self.roots.locate(path), offset, len) {
-            Ok(Some(bytes)) => Ok(bytes),
-            Ok(None) => self.read_at(path, offset, len),
-            Err(error) => Err(disk_error("read", path.clone(), &error)),
-        }
-    }
-
-    fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
-        // The read itself reports errors. Without a length the advice would be for the whole file.
-        if let (Ok(file), len @ Some(_)) =
-            (File::open(self.roots.locate(path)), NonZeroU64::new(len))
-        {
-            let _ = fadvise(file, offset, len, Advice::WillNeed);
-        }
-    }
-
-    fn space(&self, path: &FilePath) -> Result<DiskSpace, DiskError> {
-        let full = self.roots.locate(path);
-        // A missing file counts to the file system of its closest existing ancestor.
-        let there = full.ancestors().find(|place| place.exists());
-        let there = there.unwrap_or(Path::new("/"));
-        let failed = |error: io::Error| disk_error("read free space for", path.clone(), &error);
-        let found = uninterrupted(|| Ok(rustix::fs::statvfs(there)?)).map_err(failed)?;
-        Ok(DiskSpace {
-            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
-            capacity_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            file_system: there.metadata().map_err(failed)?.dev(),
-        })
-    }
-}
-
-/// A file that is open for reading.
-#[derive(Debug)]
-struct OpenFile {
-    path: FilePath,
-    file: ClosedLater,
-}
-
-impl FileReader for OpenFile {
-    fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let mut buffer = BytesMut::zeroed(len);
-        let read = self.file.read_exact_at(&mut buffer, offset);
-        read.map_err(|error| disk_error("read", self.path.clone(), &error))?;
-        Ok(buffer.freeze())
-    }
-
-    fn read_once(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let mut buffer = BytesMut::zeroed(len);
-        let slices = &mut [IoSliceMut::new(&mut buffer)];
-        match rustix::io::preadv2(&*self.file, slices, offset, DONT_CACHE) {
-            Ok(read) if read == len => Ok(buffer.freeze()),
-            // Older systems lack the flag. Any other error comes again.
-            _ => self.read(offset, len),
-        }
-    }
-
-    fn read_cached(&self, offset: u64, len: usize) -> Result<Option<Bytes>, DiskError> {
-        let mut buffer = BytesMut::zeroed(len);
-        let slices = &mut [IoSliceMut::new(&mut buffer)];
-        match rustix::io::preadv2(&*self.file, slices, offset, ReadWriteFlags::NOWAIT) {
-            Ok(read) if read == len => Ok(Some(buffer.freeze())),
-            // Not all of it is in the page cache.
-            Ok(_) | Err(Errno::AGAIN | Errno::INTR) => Ok(None),
-            // The file system does not support `NOWAIT`: read with waiting.
-            Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => self.read(offset, len).map(Some),
-            Err(error) => Err(disk_error("read", self.path.clone(), &error.into())),
-        }
-    }
-}
-
 fn is_index(path: &FilePath) -> bool {
     path.as_str().ends_with(INDEX_ENDING)
 }
@@ -486,6 +371,7 @@ fn parent(path: &Path) -> &Path {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use bytes::Bytes;
     use tenet_base::limits::WAL_SEGMENT_BYTES;
 
     fn disk(dir: &Path) -> RealDisk {

@@ -1,7 +1,8 @@
 //! Space on the disk for the values of a snapshot, until they are in the store.
 
 use super::closer::ClosedLater;
-use super::{OpenFile, Roots, disk_error};
+use super::view::OpenFile;
+use super::{Roots, disk_error};
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::collections::VecDeque;

@@ -16,18 +16,21 @@ use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Rng as _, crc};
 
-/// A file whose pages can only be read once, in order.
+/// A file whose pages can only be read once, in order, unless that was announced.
 #[derive(Debug)]
 struct Once {
     content: Bytes,
+    announced: Vec<Range<u64>>,
     next_page: Mutex<u64>,
     /// Of all files.
     read_bytes: Arc<AtomicUsize>,
 }
 
 impl FileReader for Once {
-    fn read(&self, _: u64, _: usize) -> Result<Bytes, DiskError> {
-        panic!("a read that fills the cache")
+    fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        let covers = |range: &Range<u64>| range.start <= offset && offset + len as u64 <= range.end;
+        assert!(self.announced.iter().any(covers), "{len} at {offset}");
+        Ok(self.content.slice(offset as usize..offset as usize + len))
     }
 
     fn read_cached(&self, _: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
@@ -59,18 +62,16 @@ impl DiskView for Announced<'_> {
     }
 
     fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        let covers = |(file, range): &(FilePath, Range<u64>)| {
-            file == path && range.start <= offset && offset + len as u64 <= range.end
-        };
-        let is_announced = self.ranges.borrow().iter().any(covers);
-        let is_segment = path.as_str().ends_with(".segment");
-        assert!(is_announced || !is_segment, "{len} at {offset} of {path}");
+        assert!(!path.as_str().ends_with(".segment"), "{path} is open");
         self.disk.read_at(path, offset, len)
     }
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
         let len = self.disk.len(path)?.expect("there");
+        let ranges = self.ranges.borrow();
+        let own = ranges.iter().filter(|(file, _)| file == path);
         Ok(Arc::new(Once {
+            announced: own.map(|(_, range)| range.clone()).collect(),
             content: self.disk.read_at(path, 0, len as usize)?,
             next_page: Mutex::default(),
             read_bytes: Arc::default(),
@@ -138,6 +139,7 @@ fn stored(lens: Range<u64>) -> (View, Vec<Rev>, Arc<AtomicUsize>) {
         }
         let file = Once {
             content: content.into(),
+            announced: Vec::new(),
             next_page: Mutex::default(),
             read_bytes: Arc::clone(&read_bytes),
         };
