@@ -315,6 +315,8 @@ pub const STREAM_TURN_MESSAGES: usize = 256;
 /// Different `client-api-version` values that are counted separately; later ones are counted
 /// together.
 pub const CLIENT_VERSIONS_MAX: usize = 64;
+/// Descriptors for which the kernel's table has room from the start, at 8 bytes each. It can grow further.
+pub const DESCRIPTOR_TABLE_ENTRIES: u64 = 32 * 1024;
 /// File descriptors reserved for the member itself; the store and client connections share the rest.
 pub const DESCRIPTORS_RESERVED: u64 = 150;
 /// Bytes of the quota for which the store gets a descriptor: half a file, since old and new files are

@@ -6,7 +6,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use tenet_base::limits::PEER_THREADS_MAX;
+use tenet_base::limits::{DESCRIPTOR_TABLE_ENTRIES, PEER_THREADS_MAX};
 use tenet_cli::log::{Entry, Level};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -39,6 +39,7 @@ fn notify_ready() -> io::Result<()> {
 /// Prepares the process for many connections, and starts its threads.
 pub(crate) fn runtime() -> Result<Runtime, String> {
     raise_descriptor_limit();
+    grow_descriptor_table();
     start(&mut Builder::new_multi_thread())
 }
 
@@ -76,6 +77,15 @@ fn raise_descriptor_limit() {
             ..limit
         },
     );
+}
+
+/// Makes the kernel's table of descriptors large at once. It doubles when it is full, and in a process with
+/// several threads each `open` and `accept` then waits for a grace period of the kernel, about 10 ms.
+fn grow_descriptor_table() {
+    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let last = limit.min(DESCRIPTOR_TABLE_ENTRIES).saturating_sub(1);
+    // The table stays when the copy is closed. If this fails, it grows later.
+    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), last as i32);
 }
 
 /// The signals that stop the process.
@@ -121,5 +131,20 @@ pub(crate) fn end_by(signal: Received) {
     if std::process::id() != 1 && !writes_counts {
         // If this fails, the process exits with code 0, which is also correct.
         let _ = signal_hook::low_level::emulate_default_handler(signal.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_of_descriptors_is_large_before_any_is_needed() {
+        let _threads = runtime().unwrap();
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        let size = status.lines().find_map(|line| line.strip_prefix("FDSize:"));
+        let size: u64 = size.unwrap().trim().parse().unwrap();
+        let limit = getrlimit(Resource::Nofile).current.unwrap();
+        assert!(size >= limit.min(DESCRIPTOR_TABLE_ENTRIES), "{size}");
     }
 }
