@@ -3,7 +3,14 @@
 //! With the free page reporting of virtio's balloon, the disk may stand still during a report, and that
 //! does not count as [steal](super::steal). Windows are told apart by this count, never by their result.
 
+use std::time::Duration;
+
 use serde_json::Value;
+
+/// The kernel makes reports every two seconds while it has any left.
+const CALM_AFTER: Duration = Duration::from_secs(5);
+/// How often that is waited for. A machine that never calms down is measured as it is.
+const WAITS_MAX: usize = 18;
 
 /// The reports so far; none on a machine without such a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +35,17 @@ impl Reports {
     /// Adds the number of those since then to the result of a window.
     pub(super) fn note_in(self, window: &mut Value) {
         window["findings"]["free_page_reports"] = Reports::now().0.saturating_sub(self.0).into();
+    }
+}
+
+/// Waits until the memory that is free now has been handed back.
+pub(super) fn wait_for_calm() {
+    for _ in 0..WAITS_MAX {
+        let before = Reports::now();
+        std::thread::sleep(CALM_AFTER);
+        if Reports::now() == before {
+            return;
+        }
     }
 }
 

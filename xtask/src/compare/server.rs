@@ -344,6 +344,16 @@ impl Server {
         fs::read_to_string(self.folder.join("log")).unwrap_or_default()
     }
 
+    /// Gives the server the core of the clients as well, from its next start on.
+    pub(super) fn allow_both_cores(&mut self) {
+        let cores = format!("{SERVER_CORE},{CLIENT_CORE}");
+        let mut command = pinned(&cores, self.cgroup.as_ref());
+        let pinning_words = command.get_args().len();
+        command.args(self.command.get_args().skip(pinning_words));
+        command.stdin(Stdio::null());
+        self.command = command;
+    }
+
     /// Starts the server again with the same data. Returns once it accepts connections, which may
     /// be before it responds.
     pub(super) fn start_again(&mut self) -> Result<(), Failure> {

@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::free_pages::{Reports, is_calm};
+use super::free_pages::{Reports, is_calm, wait_for_calm};
 use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
 use super::store::{Space, compact, start_again};
+use super::watched::forget_files;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -21,7 +22,7 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
-Reports also come without any work, when the machine evicts what the load has left in the page cache.
+The machine would evict what the load has left in the page cache at any time, with many reports. So that is dropped first, and the windows begin once reports have ceased. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
@@ -44,6 +45,10 @@ pub(super) fn stalls(
     space.put(&server, bench, "random", space.keys / 5)?;
     let window = Duration::from_secs(if bench.quick { 1 } else { 10 });
     thread::sleep(window);
+    if !bench.quick {
+        forget_files()?;
+        wait_for_calm();
+    }
     let file = server.data().with_file_name("snapshot.db");
     let ctl = |words: &str| bench.client(&server, words).map(drop);
     // It outlives its work, so that the removal of its files is not measured.
@@ -76,10 +81,17 @@ pub(super) fn stalls(
         bench.settle();
     }
     drop(learner);
-    measured.push(Measured {
-        scenario: "start after kill -9, files not in memory",
-        report: json!({ "findings": start_again(&mut server, bench, End::Kill)? }),
-    });
+    let mut start = |server: &mut Server, scenario| {
+        let report = json!({ "findings": start_again(server, bench, End::Kill)? });
+        measured.push(Measured { scenario, report });
+        Ok::<(), Failure>(())
+    };
+    start(
+        &mut server,
+        "start after kill -9 on one core, files not in memory",
+    )?;
+    server.allow_both_cores();
+    start(&mut server, "second such start on two cores")?;
     Ok(measured)
 }
 
