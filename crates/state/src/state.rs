@@ -274,10 +274,7 @@ impl State {
         if auth.check_root(who).is_ok() {
             return Ok(());
         }
-        let check = |lease: &Lease| {
-            let mut keys = lease.keys.iter();
-            keys.try_for_each(|key| auth.check(who, access, key, &[]).map(|_| ()))
-        };
+        let check = |lease: &Lease| auth.check_keys(who, access, &lease.keys);
         match leases {
             Some(ids) => ids.iter().filter_map(|id| all.get(*id)).try_for_each(check),
             None => all.iter().try_for_each(|(_, lease)| check(lease)),

@@ -10,6 +10,9 @@
 //! It knows nothing of users and roles, and accepts every range: older versions of etcd have stored
 //! permissions with an empty key or with an end below the key.
 
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 use tenet_base::key_head::head;
 
@@ -86,19 +89,37 @@ impl KeyRanges {
     /// Whether the ranges cover a request, whose end has the same forms as that of a permission.
     pub(crate) fn cover(&self, key: &[u8], range_end: &[u8]) -> bool {
         match range_end {
-            [] => self.cover_key(place(key)),
+            [] => self.covering(place(key)).is_some(),
             [0] => self.cover_range(Range::new(key, &[])),
             _ => self.cover_range(Range::new(key, range_end)),
         }
     }
 
-    fn cover_key(&self, key: Place) -> bool {
+    /// Whether the ranges cover all of these keys. It looks at one key for each range, since every put
+    /// with a lease and every renewal asks this of all keys of the lease.
+    pub(crate) fn cover_all(&self, keys: &BTreeSet<Bytes>) -> bool {
+        let mut next = keys.first();
+        while let Some(key) = next {
+            let Some(Node { end, .. }) = self.covering(place(key)) else {
+                return false;
+            };
+            if keys.last().is_some_and(|last| place(last) < place(end)) {
+                break;
+            }
+            let rest = (Bound::Included(&**end), Bound::Unbounded);
+            next = keys.range::<[u8], _>(rest).next();
+        }
+        true
+    }
+
+    /// One of the ranges that have this key.
+    fn covering(&self, key: Place) -> Option<&Node> {
         let (mut next, head) = (self.get(self.root), place_head(key.1));
         while let Some(node) = next {
             let (begin, end) = node.heads;
             let is_below = |own: u64, bound| head < own || (head == own && key < place(bound));
             if !is_below(begin, &node.begin) && is_below(end, &node.end) {
-                return true;
+                return Some(node);
             }
             let [left, right] = node.children;
             next = self
@@ -106,7 +127,7 @@ impl KeyRanges {
                 .filter(|left| key < place(&left.end_max))
                 .or_else(|| self.get(right));
         }
-        false
+        None
     }
 
     fn cover_range(&self, wanted: Range) -> bool {
@@ -279,6 +300,7 @@ fn extend<'a>(joined: &mut Option<Range<'a>>, next: Range<'a>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::KeyRanges;
+    use bytes::Bytes;
     use proptest::prelude::*;
 
     /// In ascending order.
@@ -303,7 +325,27 @@ mod tests {
         }
     }
 
+    /// Also the empty one.
+    fn any_key() -> impl Strategy<Value = Bytes> {
+        (0..=KEYS.len()).prop_map(|at| KEYS.get(at).copied().unwrap_or_default().into())
+    }
+
     proptest! {
+        #[test]
+        fn the_keys_of_a_lease_are_covered_if_each_is_whatever_the_ranges(
+            ranges in prop::collection::vec((any_key(), any_key()), 0..12),
+            leases in prop::collection::vec(prop::collection::btree_set(any_key(), 0..5), 50),
+        ) {
+            let mut tree = KeyRanges::default();
+            for (key, end) in &ranges {
+                tree.insert(key, end);
+            }
+            for keys in leases {
+                let expected = keys.iter().all(|key| tree.cover(key, &[]));
+                prop_assert_eq!(tree.cover_all(&keys), expected, "{:?}", keys);
+            }
+        }
+
         #[test]
         fn ordinary_requests_are_covered_if_each_key_is(
             ranges in prop::collection::vec(ordinary(), 0..20),

@@ -113,7 +113,7 @@ impl<'a> Checks<'a> {
         if self.auth.check_root(self.who).is_ok() {
             return Ok(());
         }
-        lease.keys.iter().try_for_each(|key| self.write(key, &[]))
+        self.auth.check_keys(self.who, Access::Write, &lease.keys)
     }
 
     /// Checks a transaction: its compares and the operations of both branches, since the answer

@@ -5,8 +5,9 @@
 
 use super::key_ranges::KeyRanges;
 use super::{Auth, ROOT};
+use bytes::Bytes;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_proto::ApiError;
 use tenet_proto::authpb::permission::Type;
@@ -139,15 +140,27 @@ impl Auth {
         if !self.enabled {
             return Ok(Authorized(()));
         }
-        self.check_enabled(who, access, key, range_end)
+        self.check_enabled(who, access, |ranges| ranges.cover(key, range_end))
+    }
+
+    /// Like [`Auth::check`] for each of the keys of a lease.
+    pub(crate) fn check_keys(
+        &self,
+        who: Requester<'_>,
+        access: Access,
+        keys: &BTreeSet<Bytes>,
+    ) -> Result<(), ApiError> {
+        if self.enabled && !keys.is_empty() {
+            self.check_enabled(who, access, |ranges| ranges.cover_all(keys))?;
+        }
+        Ok(())
     }
 
     fn check_enabled(
         &self,
         who: Requester<'_>,
         access: Access,
-        key: &[u8],
-        range_end: &[u8],
+        is_covered: impl FnOnce(&KeyRanges) -> bool,
     ) -> Result<Authorized, ApiError> {
         if who.auth_revision == 0 {
             return Err(ApiError::UserEmpty);
@@ -161,7 +174,7 @@ impl Auth {
             Access::Read => &rights.read,
             Access::Write => &rights.write,
         };
-        if rights.is_root || ranges.cover(key, range_end) {
+        if rights.is_root || is_covered(ranges) {
             Ok(Authorized(()))
         } else {
             Err(ApiError::PermissionDenied)
