@@ -152,7 +152,9 @@ impl RealDisk {
             DiskOp::Write { path, offset, data } => self.write(&path, offset, &data),
             DiskOp::SetLen { path, len } => {
                 // Zeros would make the file longer again.
-                self.segment.take_if(|segment| *segment.path() == path);
+                if let Some(segment) = self.segment.take_if(|segment| *segment.path() == path) {
+                    segment.cache_last_block(self.file(&path)?)?;
+                }
                 self.file(&path)?.set_len(len)
             }
             DiskOp::SyncData { path } => self.sync_data(&path),

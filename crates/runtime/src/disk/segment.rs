@@ -95,6 +95,18 @@ impl OpenSegment {
         Ok(began.elapsed())
     }
 
+    /// Writes the last, partial block of `file` again, through the page cache. To cut the file there, the
+    /// system would otherwise read it, and the log would wait behind all reads of the disk.
+    pub(super) fn cache_last_block(self, file: &File) -> io::Result<()> {
+        let start = block_start(self.end);
+        let Some(mut direct) = self.direct.filter(|_| start < self.end) else {
+            return Ok(());
+        };
+        let block = &mut direct.buffer[direct.aligned..][..DIRECT_BYTES];
+        block[(self.end - start) as usize..].fill(0);
+        file.write_all_at(block, start)
+    }
+
     /// Notes a sync of a file of the WAL. Returns the time that writes have waited for the disk in its
     /// place, which belongs to it: alerts look for a slow disk in the duration of syncs.
     pub(super) fn synced(&mut self, path: &FilePath, file: &File) -> Duration {
@@ -208,7 +220,9 @@ fn block_start(offset: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::view::OpenFile;
     use tenet_base::Rng as _;
+    use tenet_base::disk::FileReader as _;
     use tenet_base::world::SplitMix64;
 
     #[test]
@@ -255,6 +269,26 @@ mod tests {
                 .unwrap()
                 .starts_with(b"first, second\0")
         );
+    }
+
+    #[test]
+    fn the_last_block_gets_into_the_cache_and_no_byte_changes() {
+        // The usual temporary directory may be in memory.
+        let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+        let (full, reserved) = (dir.path().join("segment"), 3 * DIRECT_BYTES);
+        for len in [1, DIRECT_BYTES, DIRECT_BYTES + 100, reserved - 1, reserved] {
+            let mut expected = vec![0; reserved];
+            std::fs::write(&full, &expected).unwrap();
+            let file = File::options().read(true).write(true).open(&full).unwrap();
+            let mut segment = OpenSegment::direct(FilePath::new("segment"), &full, 0).unwrap();
+            expected.splice(..len, (1..=255).cycle().take(len));
+            segment.append(&file, &expected[..len]).unwrap();
+            segment.cache_last_block(&file).unwrap();
+            let (path, file) = (FilePath::new("segment"), file.into());
+            let last = OpenFile { path, file }.read_cached(len as u64 - 1, 1);
+            assert!(last.unwrap().is_some() || len % DIRECT_BYTES == 0, "{len}");
+            assert!(std::fs::read(&full).unwrap() == expected, "{len}");
+        }
     }
 
     /// The file has ones in place of its zeros here, so that the writes can be seen.
