@@ -53,6 +53,7 @@ mod snapshot;
 mod space;
 pub mod to_etcd;
 mod tokens;
+mod unread;
 mod v2_store;
 mod waiter;
 mod watch;
@@ -82,6 +83,7 @@ pub use snapshot::{
 };
 pub use space::SpaceReport;
 pub use tokens::{IssuedToken, Tokens};
+pub use unread::UnreadValues;
 pub use v2_store::members_of;
 pub use waiter::{Completions, Outcome, Waiter};
 pub use watch::{Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession};

@@ -4,11 +4,14 @@
 //! runtime this wakes a task, in the simulator it records a history.
 
 use crate::progress::Permit;
+use crate::unread::UnreadValues;
 use bytes::Bytes;
+use std::sync::Arc;
 use tenet_base::{Index, MemberId};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, Member};
 use tenet_state::{Export, HashJob, Response};
+use tenet_store::ReadMode;
 
 /// The result of a request to an actor.
 #[derive(Debug)]
@@ -44,7 +47,7 @@ pub trait Waiter: Send + Sized {
     /// Delivers the result. Must not block.
     fn complete(self, result: Result<Outcome, ApiError>);
 
-    /// Delivers the results of a publication, now or soon on another thread. Must not block.
+    /// Delivers the results of a publication, now or soon on another thread. The applier waits meanwhile.
     fn complete_all(completions: Completions<Self>) {
         completions.deliver(Self::complete);
     }
@@ -56,6 +59,8 @@ pub trait Waiter: Send + Sized {
 #[derive(Debug)]
 pub struct Completions<W> {
     pub(crate) results: Vec<(W, Result<Outcome, ApiError>, Option<Permit>)>,
+    /// Set if any of the results has placeholders.
+    pub(crate) unread: Option<Arc<UnreadValues>>,
     /// The requests that other threads have decoded.
     #[expect(clippy::vec_box, reason = "the boxes are what is to be freed")]
     pub(crate) requests: Vec<Box<InternalRaftRequest>>,
@@ -68,6 +73,7 @@ impl<W> Default for Completions<W> {
     fn default() -> Self {
         Completions {
             results: Vec::new(),
+            unread: None,
             requests: Vec::new(),
             payloads: Vec::new(),
             entries: 0,
@@ -82,10 +88,29 @@ impl<W> Completions<W> {
         self.entries
     }
 
-    /// Calls `complete` with each waiter and its result.
+    /// Calls `complete` with each waiter and its result. It waits for the disk if a response needs that.
     pub fn deliver(self, mut complete: impl FnMut(W, Result<Outcome, ApiError>)) {
-        for (waiter, result, permit) in self.results {
+        self.deliver_unread(|waiter, mut result, unread| {
+            if let (Ok(Outcome::Applied(response)), Some(unread)) = (&mut result, unread)
+                && let Err(error) = unread.read_into(response, ReadMode::Blocking)
+            {
+                result = Err(error.into());
+            }
             complete(waiter, result);
+        });
+    }
+
+    /// The same without waiting: a response that has placeholders comes with their values.
+    pub fn deliver_unread(
+        self,
+        mut complete: impl FnMut(W, Result<Outcome, ApiError>, Option<Arc<UnreadValues>>),
+    ) {
+        for (waiter, mut result, permit) in self.results {
+            let unread = self.unread.as_ref().filter(|_| match &mut result {
+                Ok(Outcome::Applied(response)) => response.has_placeholders(),
+                _ => false,
+            });
+            complete(waiter, result, unread.cloned());
             drop(permit);
         }
     }
@@ -123,9 +148,8 @@ mod tests {
         for (waiter, entries) in [(None, 100), (Some(Counted), 7)] {
             let completions = Completions {
                 results: Vec::from_iter(waiter.map(|waiter| (waiter, Ok(Outcome::Retry), None))),
-                requests: Vec::new(),
-                payloads: Vec::new(),
                 entries,
+                ..Completions::default()
             };
             completions.complete();
         }

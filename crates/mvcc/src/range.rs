@@ -5,6 +5,7 @@
 
 use crate::index::{Entry, KeyRange, KeyRef, Tree};
 use crate::long::{LongRange, Opened};
+use crate::placeholder::placeholder;
 use crate::plan::{self, Order, Plan};
 use crate::record;
 use crate::{MvccError, RangeResult};
@@ -43,6 +44,8 @@ enum End {
 pub(crate) struct Reader<'a, R> {
     pub(crate) tree: &'a Tree,
     pub(crate) records: R,
+    /// Whether it returns a [`placeholder`] for each record, and reads none.
+    pub(crate) leaves_placeholders: bool,
     /// The current revision.
     pub(crate) revision: i64,
     /// The compact revision, -1 if there is none.
@@ -139,6 +142,9 @@ impl<R: Records> Reader<'_, R> {
     }
 
     pub(crate) fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
+        if self.leaves_placeholders {
+            return Ok(placeholder(entry));
+        }
         let rev = entry.rev();
         Ok(self.decode(rev, self.records.get(rev)?))
     }
@@ -190,6 +196,8 @@ impl<R: Records> Reader<'_, R> {
             }
             if plan.from_index {
                 kvs.push(from_index(key.to_bytes(), entry));
+            } else if self.leaves_placeholders {
+                kvs.push(placeholder(entry));
             } else {
                 revs.push(entry.rev());
             }
@@ -217,7 +225,11 @@ impl<R: Records> Reader<'_, R> {
     }
 
     /// Empties `revs`, and appends their key-values to `kvs`.
-    fn read_all(&self, revs: &mut Vec<Rev>, kvs: &mut Vec<KeyValue>) -> Result<(), ReadError> {
+    pub(crate) fn read_all(
+        &self,
+        revs: &mut Vec<Rev>,
+        kvs: &mut Vec<KeyValue>,
+    ) -> Result<(), ReadError> {
         let records = self.records.get_many(revs)?.into_iter().zip(revs.drain(..));
         kvs.extend(records.map(|(data, rev)| self.decode(rev, data)));
         Ok(())
@@ -289,7 +301,7 @@ fn collect<T>(
     found.into_iter().map(read).collect()
 }
 
-fn from_index(key: Bytes, entry: &Entry) -> KeyValue {
+pub(crate) fn from_index(key: Bytes, entry: &Entry) -> KeyValue {
     KeyValue {
         key,
         create_revision: entry.create,
@@ -355,6 +367,7 @@ mod tests {
         let reader = Reader {
             tree: &tree,
             records: Counted { cold, lookups },
+            leaves_placeholders: false,
             revision: KEYS,
             compacted: -1,
         };

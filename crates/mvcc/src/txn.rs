@@ -8,6 +8,7 @@ use bytes::Bytes;
 use std::cell::OnceCell;
 use tenet_base::{LeaseId, Revision};
 use tenet_proto::etcdserverpb::RangeRequest;
+use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_store::{ReadError, Records, Rev, Store};
 
@@ -18,6 +19,7 @@ pub struct WriteTxn<'a> {
     /// The number of keys written so far.
     changes: u32,
     ended: bool,
+    leaves_placeholders: bool,
 }
 
 impl<'a> WriteTxn<'a> {
@@ -26,7 +28,16 @@ impl<'a> WriteTxn<'a> {
             changes: 0,
             mvcc,
             ended: false,
+            leaves_placeholders: false,
         }
+    }
+
+    /// Sets whether reads for the response leave their records to
+    /// [`View::read_placeholders`](crate::View::read_placeholders). A range that is sorted by value cannot.
+    #[must_use]
+    pub fn with_placeholders(mut self, leaves_placeholders: bool) -> Self {
+        self.leaves_placeholders = leaves_placeholders;
+        self
     }
 
     /// Counts a change, and returns its revision.
@@ -51,6 +62,7 @@ impl<'a> WriteTxn<'a> {
                 store: &self.mvcc.store,
                 read_error,
             },
+            leaves_placeholders: false,
             revision: self.revision().0,
             compacted: self.mvcc.compacted,
         }
@@ -146,7 +158,8 @@ impl<'a> WriteTxn<'a> {
     /// writer, and [`Mvcc::take_response_error`] returns the error.
     #[must_use]
     pub fn get_for_response(&self, key: &[u8]) -> Option<KeyValue> {
-        let reader = self.reader_tracking(&self.mvcc.response_error);
+        let mut reader = self.reader_tracking(&self.mvcc.response_error);
+        reader.leaves_placeholders = self.leaves_placeholders;
         reader.get(key).ok().flatten()
     }
 
@@ -155,7 +168,10 @@ impl<'a> WriteTxn<'a> {
     /// # Errors
     /// As [`WriteTxn::range`].
     pub fn range_for_response(&self, req: &RangeRequest) -> Result<RangeResult, MvccError> {
-        self.reader_tracking(&self.mvcc.response_error).range(req)
+        let mut reader = self.reader_tracking(&self.mvcc.response_error);
+        reader.leaves_placeholders =
+            self.leaves_placeholders && req.sort_target() != SortTarget::Value;
+        reader.range(req)
     }
 
     /// Runs a range that sees own writes.

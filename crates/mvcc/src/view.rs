@@ -45,6 +45,7 @@ impl View {
         Reader {
             tree: &self.tree,
             records,
+            leaves_placeholders: false,
             revision: self.revision,
             compacted: self.compacted,
         }

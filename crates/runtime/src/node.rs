@@ -715,7 +715,7 @@ impl Node {
         }
         let (waiter, answered) = TaskWaiter::new();
         self.0.mailboxes.request(make(waiter));
-        answered.result().await
+        answered.result(self.cold_reads()).await
     }
 
     pub(crate) async fn ask_applier(
@@ -724,7 +724,7 @@ impl Node {
     ) -> Result<Outcome, ApiError> {
         let (waiter, answered) = TaskWaiter::new();
         self.0.mailboxes.applier.push(Mail::Message(make(waiter)));
-        answered.result().await
+        answered.result(self.cold_reads()).await
     }
 }
 

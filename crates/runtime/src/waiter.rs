@@ -1,18 +1,24 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
 use crate::hand_over::hand_over;
+use crate::node::read_error;
+use crate::reads::ColdReads;
 use crate::steps::{self, Steps};
+use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
-use tenet_member::{Completions, Outcome, Waiter};
+use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
+use tenet_state::Response;
+use tenet_store::ReadMode;
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
 /// it takes from the applier.
 const HANDED_OVER_ENTRIES_MIN: usize = 4;
 
-type Answer = (Result<Outcome, ApiError>, Option<Steps>);
+type Unread = Option<Arc<UnreadValues>>;
+type Answer = (Result<Outcome, ApiError>, Unread, Option<Steps>);
 
 /// The waiter of a task.
 #[derive(Debug)]
@@ -40,37 +46,62 @@ impl TaskWaiter {
         self.proposed = Some(now);
     }
 
-    fn answer(self, result: Result<Outcome, ApiError>, committed: Option<Instant>) {
+    fn answer(self, result: Result<Outcome, ApiError>, unread: Unread, committed: Option<Instant>) {
         let steps = self.proposed.zip(committed);
         let steps = steps.map(|(proposed, committed)| Steps {
             proposed,
             committed,
         });
         // The receiver is gone if the client has disconnected.
-        let _ = self.sender.send((result, steps));
+        let _ = self.sender.send((result, unread, steps));
     }
 }
 
 impl Answered {
     /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
-    pub(crate) async fn result(self) -> Result<Outcome, ApiError> {
-        let (result, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
+    pub(crate) async fn result(self, cold_reads: &ColdReads) -> Result<Outcome, ApiError> {
+        let (result, unread, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
         steps::note(steps);
-        result
+        let read = match (result, unread) {
+            (Ok(Outcome::Applied(response)), Some(unread)) => {
+                Box::pin(read_values(response, unread, cold_reads))
+            }
+            (result, _) => return result,
+        };
+        read.await.map(Outcome::Applied)
     }
+}
+
+/// Completes a response: on this task if its values are in memory, else on a thread that may block.
+async fn read_values(
+    mut response: Response,
+    unread: Arc<UnreadValues>,
+    cold_reads: &ColdReads,
+) -> Result<Response, ApiError> {
+    let is_whole = unread.read_into(&mut response, ReadMode::Cached);
+    if is_whole.map_err(read_error)? {
+        return Ok(response);
+    }
+    let read = move || {
+        let read = unread.read_into(&mut response, ReadMode::Blocking);
+        read.map(|_| response).map_err(read_error)
+    };
+    cold_reads.run(read).await?
 }
 
 impl Waiter for TaskWaiter {
     fn complete(self, result: Result<Outcome, ApiError>) {
-        self.answer(result, steps::batch_taken());
+        self.answer(result, None, steps::batch_taken());
     }
 
     /// Hands them to a worker. That is one wake-up for the applier, and a connection finds all its
     /// results when it runs.
     fn complete_all(completions: Completions<Self>) {
         let (entries, committed) = (completions.entries(), steps::batch_taken());
-        let deliver =
-            move || completions.deliver(|waiter, result| waiter.answer(result, committed));
+        let deliver = move || {
+            completions
+                .deliver_unread(|waiter, result, unread| waiter.answer(result, unread, committed))
+        };
         match entries >= HANDED_OVER_ENTRIES_MIN {
             true => hand_over(&HANDED_OVER, deliver),
             false => deliver(),

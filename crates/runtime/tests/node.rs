@@ -2,6 +2,8 @@
 
 #[path = "node/long.rs"]
 mod long;
+#[path = "node/returned.rs"]
+mod returned;
 #[path = "node/snapshots.rs"]
 mod snapshots;
 

@@ -3,7 +3,7 @@
 
 use crate::applied::{Applied, Fatal, Response};
 use crate::auth::{Auth, Checks, Requester};
-use crate::kv::{Writer, api_error, header, range_response};
+use crate::kv::{Returned, Writer, api_error, header, range_response};
 use crate::state::State;
 use crate::tables::Tables;
 use crate::txn::{self, Check, Path};
@@ -25,9 +25,9 @@ impl State {
         &mut self,
         index: Index,
         request: &InternalRaftRequest,
-        awaited: bool,
+        returned: Returned,
     ) -> Result<Applied, Fatal> {
-        if let Some(applied) = self.apply_kv(request, awaited) {
+        if let Some(applied) = self.apply_kv(request, returned) {
             return Ok(applied);
         }
         // All other operations change the small tables, which readers see.
@@ -42,27 +42,27 @@ impl State {
 
     /// Applies a request about keys, leases or alarms; `None` if it is not one. The most frequent
     /// come first, since a request holds a single operation.
-    fn apply_kv(&mut self, request: &InternalRaftRequest, awaited: bool) -> Option<Applied> {
+    fn apply_kv(&mut self, request: &InternalRaftRequest, returned: Returned) -> Option<Applied> {
         Some(if let Some(r) = &request.put {
             self.gated(quota::put_cost(r), |state| {
                 state.check_rights(request)?;
-                state.put(r, awaited)
+                state.put(r, returned)
             })
         } else if let Some(r) = &request.txn {
             self.gated(quota::txn_cost(r), |state| {
                 state.check_rights(request)?;
-                state.txn(r, awaited)
+                state.txn(r, returned)
             })
         } else if let Some(r) = &request.delete_range {
             self.gated(0, |state| {
                 state.check_rights(request)?;
                 let write = |writer: &mut Writer<'_>| Ok(writer.delete_range(r));
-                state.write(awaited, write).map(Response::DeleteRange)
+                state.write(returned, write).map(Response::DeleteRange)
             })
         } else if let Some(r) = &request.range {
             self.gated(0, |state| {
                 state.check_rights(request)?;
-                state.range(r, awaited)
+                state.range(r, returned)
             })
         } else if let Some(r) = &request.compaction {
             self.gated(0, |state| state.compact(r))
@@ -151,11 +151,11 @@ impl State {
 
     fn write<T>(
         &mut self,
-        awaited: bool,
+        returned: Returned,
         work: impl FnOnce(&mut Writer<'_>) -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
         let (leases, counts) = (&mut self.tables.leases, &mut self.counts);
-        Writer::run(&mut self.mvcc, leases, counts, awaited, work)
+        Writer::run(&mut self.mvcc, leases, counts, returned, work)
     }
 
     /// A response header with the current revision.
@@ -164,10 +164,10 @@ impl State {
     }
 
     /// A range in the log changes nothing, so it runs only if a client awaits its response.
-    fn range(&mut self, request: &RangeRequest, awaited: bool) -> Result<Response, ApiError> {
+    fn range(&mut self, request: &RangeRequest, returned: Returned) -> Result<Response, ApiError> {
         let revision = self.mvcc.revision().get();
-        let result = if awaited {
-            self.write(awaited, |writer| {
+        let result = if returned != Returned::Nothing {
+            self.write(returned, |writer| {
                 writer.count_ranges(1);
                 let range = writer.txn().range_for_response(request);
                 range.map_err(api_error)
@@ -178,19 +178,19 @@ impl State {
         Ok(Response::Range(range_response(revision, result)))
     }
 
-    fn put(&mut self, request: &PutRequest, awaited: bool) -> Result<Response, ApiError> {
+    fn put(&mut self, request: &PutRequest, returned: Returned) -> Result<Response, ApiError> {
         let lease = LeaseId(request.lease);
         if !lease.is_zero() && !self.tables.leases.contains(lease) {
             return Err(ApiError::LeaseNotFound);
         }
-        self.write(awaited, |writer| writer.put(request))
+        self.write(returned, |writer| writer.put(request))
             .map(Response::Put)
     }
 
-    fn txn(&mut self, request: &TxnRequest, awaited: bool) -> Result<Response, ApiError> {
+    fn txn(&mut self, request: &TxnRequest, returned: Returned) -> Result<Response, ApiError> {
         let compacted = self.mvcc.compact_revision();
         let compacted = compacted.map_or(-1, |revision| revision.get());
-        self.write(awaited, |writer| {
+        self.write(returned, |writer| {
             let path = Path::choose(writer.txn(), request).map_err(api_error)?;
             writer.count_ranges(path.compares());
             path.read_kept(writer.txn()).map_err(api_error)?;
@@ -229,7 +229,7 @@ impl State {
     fn lease_revoke(&mut self, request: &LeaseRevokeRequest) -> Result<Response, ApiError> {
         let keys = self.tables.leases.revoke(LeaseId(request.id))?;
         self.cluster_changed = true;
-        self.write(false, |writer| {
+        self.write(Returned::Nothing, |writer| {
             writer.delete_leased(&keys);
             Ok(())
         })?;

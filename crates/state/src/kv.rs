@@ -13,6 +13,15 @@ use tenet_proto::etcdserverpb::{
 };
 use tenet_proto::mvccpb::KeyValue;
 
+/// What is made of the key-values that only the response needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Returned {
+    /// No client awaits the response.
+    Nothing,
+    Placeholders,
+    KeyValues,
+}
+
 /// The effects of one entry on keys and leases, all at one revision.
 pub(crate) struct Writer<'a> {
     txn: WriteTxn<'a>,
@@ -28,13 +37,15 @@ impl<'a> Writer<'a> {
         mvcc: &'a mut Mvcc,
         leases: &'a mut Leases,
         counts: &mut Counts,
-        awaited: bool,
+        returned: Returned,
         work: impl FnOnce(&mut Self) -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
         let mut writer = Writer {
-            txn: mvcc.begin(),
+            txn: mvcc
+                .begin()
+                .with_placeholders(returned == Returned::Placeholders),
             leases,
-            awaited,
+            awaited: returned != Returned::Nothing,
             counts: Counts::default(),
         };
         let result = work(&mut writer);

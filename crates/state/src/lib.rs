@@ -24,6 +24,7 @@ mod import;
 mod kv;
 mod lease;
 mod members;
+mod placeholders;
 mod quota;
 mod read;
 mod shared_map;

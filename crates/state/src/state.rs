@@ -4,6 +4,7 @@ use crate::Member;
 use crate::applied::{Applied, ConfApplied, Fatal};
 use crate::auth::{Access, Auth, Requester};
 use crate::counts::Counts;
+use crate::kv::Returned;
 use crate::lease::Lease;
 use crate::quota::Quota;
 use crate::tables::Tables;
@@ -98,7 +99,24 @@ impl State {
         term: Term,
         request: &InternalRaftRequest,
     ) -> Result<Applied, Fatal> {
-        self.apply_entry(index, term, request, true)
+        self.apply_entry(index, term, request, Returned::KeyValues)
+    }
+
+    /// Like [`State::apply`], but reads no record that only the response needs. That is left to
+    /// [`Response::read_placeholders`](crate::Response::read_placeholders), after the next publication.
+    ///
+    /// # Errors
+    /// As [`State::apply`].
+    ///
+    /// # Panics
+    /// As [`State::apply`].
+    pub fn apply_unread(
+        &mut self,
+        index: Index,
+        term: Term,
+        request: &InternalRaftRequest,
+    ) -> Result<Applied, Fatal> {
+        self.apply_entry(index, term, request, Returned::Placeholders)
     }
 
     /// Like [`State::apply`], with the same effects, for an entry whose response is not awaited:
@@ -115,7 +133,7 @@ impl State {
         term: Term,
         request: &InternalRaftRequest,
     ) -> Result<Applied, Fatal> {
-        self.apply_entry(index, term, request, false)
+        self.apply_entry(index, term, request, Returned::Nothing)
     }
 
     /// Applies an entry without payload, which a new leader begins its term with.
@@ -331,13 +349,13 @@ impl State {
         index: Index,
         term: Term,
         request: &InternalRaftRequest,
-        awaited: bool,
+        returned: Returned,
     ) -> Result<Applied, Fatal> {
         self.expect_next(index, term);
         if request.id == 0 && request.header.is_none() {
             return Err(Fatal::NoHeader { index });
         }
-        let mut applied = self.apply_request(index, request, awaited)?;
+        let mut applied = self.apply_request(index, request, returned)?;
         if let Some(error) = self.mvcc.read_failure() {
             return Err(Fatal::Unreadable {
                 index,

@@ -26,6 +26,7 @@ use crate::progress::{Permit, Progress};
 use crate::proposal::Local;
 use crate::space::SpaceReport;
 use crate::tokens::Tokens;
+use crate::unread::UnreadValues;
 use crate::v2_store;
 use crate::waiter::{Completions, Outcome, Waiter};
 use crate::watch::WatchHub;
@@ -42,7 +43,7 @@ use tenet_proto::prost;
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
-use tenet_state::{Auth, Authorized, Fatal, State};
+use tenet_state::{Auth, Authorized, Fatal, Response, State};
 
 /// Most entries applied between two publications.
 const PUBLISH_ENTRIES: usize = 512;
@@ -82,6 +83,8 @@ pub struct Applier<W> {
     installation: Installation,
     /// Results to be returned after the next publication.
     completions: Completions<W>,
+    /// Whether any of them has placeholders.
+    has_unread: bool,
     /// Waiters found by the id of the request.
     awaited: AwaitedProposals<W>,
     /// Waiters of configuration changes, completed once the core has applied the change, too.
@@ -140,6 +143,7 @@ impl<W: Waiter> Applier<W> {
             reads: Vec::new(),
             installation: Installation::default(),
             completions: Completions::default(),
+            has_unread: false,
             awaited: AwaitedProposals::new(options.request_ms),
             changed: Vec::new(),
             lease_retries: Vec::new(),
@@ -443,10 +447,10 @@ impl<W: Waiter> Applier<W> {
     ) -> Result<(), StopReason> {
         let (index, term) = (entry.index(), entry.term());
         let applied = match &waiter {
-            Some(_) => self.state.apply(index, term, request),
+            Some(_) => self.state.apply_unread(index, term, request),
             None => self.state.apply_unasked(index, term, request),
         };
-        let applied = match applied {
+        let mut applied = match applied {
             Ok(applied) => applied,
             Err(fatal) => {
                 if let Some((waiter, _)) = waiter {
@@ -468,6 +472,10 @@ impl<W: Waiter> Applier<W> {
             .as_ref()
             .is_some_and(|compaction| compaction.physical);
         if let Some((waiter, permit)) = waiter {
+            self.has_unread |= applied
+                .result
+                .as_mut()
+                .is_ok_and(Response::has_placeholders);
             let result = match applied.result {
                 Err(ApiError::AuthOldRevision) => Ok(Outcome::Outdated(entry.data.clone())),
                 result => result.map(Outcome::Applied),
@@ -533,6 +541,13 @@ impl<W: Waiter> Applier<W> {
         self.check_watches(&view.cluster.auth);
         self.watches.route(view.keys(Authorized::internal()));
         self.progress.set_applied(self.applied);
+        // Not always: the last holder of a view frees its nodes, which is cheapest here.
+        if std::mem::take(&mut self.has_unread) {
+            self.completions.unread = Some(Arc::new(UnreadValues {
+                view: Arc::clone(view.keys(Authorized::internal())),
+                progress: Arc::clone(&self.progress),
+            }));
+        }
         std::mem::take(&mut self.completions).complete();
         self.release_reads();
         self.retry_lease_requests();

@@ -6,14 +6,17 @@ use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskView, FilePath, FileReader, Token,
 };
 use tenet_member::{
-    Applier, ApplyOutputs, AuthInfo, Booted, Consensus, Founder, Frontend, Input, LogInput,
-    LogOutputs, LogWriter, Options, Outcome, Outputs, Proposal, Waiter, Write, boot,
+    Applier, ApplyOutputs, AuthInfo, Booted, Completions, Consensus, Founder, Frontend, Input,
+    LogInput, LogOutputs, LogWriter, Options, Outcome, Outputs, Proposal, Waiter, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::PutRequest;
 
 /// The results so far, by the name of the waiter.
 pub(crate) type Answers = Arc<Mutex<Vec<(&'static str, Result<(), ApiError>)>>>;
+
+/// Replaces the name of a waiter that is left to read the values of its response.
+pub(crate) const UNREAD: &str = "unread";
 
 /// A waiter with a name.
 #[derive(Debug)]
@@ -22,6 +25,12 @@ pub(crate) struct Named(&'static str, Answers);
 impl Waiter for Named {
     fn complete(self, result: Result<Outcome, ApiError>) {
         self.1.lock().unwrap().push((self.0, result.map(|_| ())));
+    }
+
+    fn complete_all(completions: Completions<Self>) {
+        completions.deliver_unread(|Named(name, answers), result, unread| {
+            Named(unread.map_or(name, |_| UNREAD), answers).complete(result);
+        });
     }
 }
 
@@ -175,6 +184,10 @@ impl Driver {
             value: "v".into(),
             ..PutRequest::default()
         };
+        self.propose(who, put);
+    }
+
+    pub(crate) fn propose(&mut self, who: &'static str, put: PutRequest) {
         let prepared = self
             .frontend
             .prepare(Write::Put(put), &AuthInfo::Member)

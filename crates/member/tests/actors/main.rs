@@ -2,3 +2,4 @@
 
 mod acknowledgement;
 mod driver;
+mod unread;

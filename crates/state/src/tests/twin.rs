@@ -12,6 +12,7 @@ use tenet_proto::etcdserverpb::compare::TargetUnion;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::etcdserverpb::{self as pb, InternalRaftRequest, response_op};
 use tenet_proto::mvccpb::KeyValue;
+use tenet_store::ReadMode;
 
 #[derive(Clone, Default)]
 struct Twin {
@@ -363,9 +364,16 @@ impl Machine {
     fn apply(&mut self, mut request: InternalRaftRequest) -> Result<Response, ApiError> {
         request.id = 1;
         let index = self.0.applied().0.next();
-        let applied = self.0.apply(index, Term(1), &request).unwrap();
+        let apply = [State::apply, State::apply_unread][index.get() as usize % 2];
+        let applied = apply(&mut self.0, index, Term(1), &request).unwrap();
         self.0.publish();
-        applied.result
+        let mut response = applied.result?;
+        if response.has_placeholders() {
+            assert!(index.get() % 2 == 1, "`apply` has left placeholders");
+            let view = &self.0.views().load().kv;
+            response.read_placeholders(view, ReadMode::Cached).unwrap();
+        }
+        Ok(response)
     }
 }
 
