@@ -8,6 +8,7 @@
 //! from those files.
 
 mod bare_disk;
+mod costly_writes;
 mod costs;
 mod earlier;
 mod fan_out;
@@ -48,15 +49,15 @@ const USAGE: &str = "\
 usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
-  --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster
-                  and threads
+  --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster,
+                  threads and costly-writes
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
                   cluster-leases, overload, lists, store, short, big-reads, many, stalls, users,
-                  json, costs, tracing, pgo, threads, others or bare-disk; lists, store, short,
-                  many, stalls and threads need root, for cgroups and cold files, stalls 40 GB of
-                  disk, bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
-                  `cargo xtask dist --pgo`
+                  json, costs, tracing, pgo, threads, costly-writes, others or bare-disk; lists,
+                  store, short, many, stalls, threads and costly-writes need root, for cgroups and
+                  cold files, stalls 40 GB of disk, bare-disk 14 GB, fan-out Go, others Go and
+                  Maven, and pgo the binary of `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed

@@ -38,13 +38,22 @@ impl Describe for Load {
                 value_size,
                 is_json,
                 leases,
+                prev_kv,
             } => {
                 let form = match (is_json, leases) {
                     (true, _) => " as JSON",
                     (_, 1..) => " with leases",
                     _ => "",
                 };
-                format!("put {} B keys, {value_size} B values{form}", space.key_size)
+                let previous = if *prev_kv {
+                    ", returning the previous"
+                } else {
+                    ""
+                };
+                format!(
+                    "put {} B keys, {value_size} B values{form}{previous}",
+                    space.key_size
+                )
             }
             Call::Txn { space, value_size } => {
                 format!("txn {} B keys, {value_size} B values", space.key_size)
@@ -89,11 +98,13 @@ impl Describe for Load {
                 value_size,
                 is_json,
                 leases,
+                prev_kv,
             } => {
                 options["keys"] = space.json();
                 options["value_size"] = (*value_size).into();
                 options["gateway"] = (*is_json).into();
                 options["leases"] = (*leases).into();
+                options["prev_kv"] = (*prev_kv).into();
             }
             Call::Range {
                 space,

@@ -90,6 +90,12 @@ pub(crate) static GATEWAY: Flag = Flag::new(
     "false",
     "Put with JSON over HTTP/1.1. Clients of one connection then wait for each other.",
 );
+pub(crate) static PREV_KV: Flag = Flag::new(
+    "prev-kv",
+    Kind::Bool,
+    "false",
+    "Ask for the previous value of each key.",
+);
 pub(crate) static PUT_LEASES: Flag = Flag::new(
     "leases",
     Kind::Uint32,
@@ -234,9 +240,9 @@ pub(crate) const PUT: Group = Group {
     title: "Put",
     flags: &[&VALUE_SIZE, &GATEWAY, &ORDER],
 };
-pub(crate) const LEASED: Group = Group {
-    title: "Leases",
-    flags: &[&PUT_LEASES],
+pub(crate) const PUT_OVER_GRPC: Group = Group {
+    title: "Put over gRPC",
+    flags: &[&PUT_LEASES, &PREV_KV],
 };
 pub(crate) const TXN: Group = Group {
     title: "Txn",

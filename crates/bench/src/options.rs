@@ -12,10 +12,10 @@ use tenet_cli::{help, posix_flags};
 use crate::flags::{
     AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
     FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE,
-    LEASE_CONNS, LEASED, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED,
-    PREFIX, PUT, PUT_LEASES, PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID,
-    STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP,
-    WATCH, WATCHERS, WRONG,
+    LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX,
+    PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT,
+    SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER,
+    VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::login::User;
@@ -34,13 +34,14 @@ static PROGRAMS: [Program; 9] = [
     Program {
         name: "put",
         about: "write keys",
-        groups: &[PUT, LEASED, LOAD, KEY_FLAGS, REPORT],
+        groups: &[PUT, PUT_OVER_GRPC, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Put {
                 space: space(settings, order(settings)),
                 value_size: size(settings, &VALUE_SIZE),
                 is_json: settings.bool(&GATEWAY),
                 leases: number(settings, &PUT_LEASES),
+                prev_kv: settings.bool(&PREV_KV),
             };
             load(settings, call)?.check().map(Command::Load)
         },
@@ -164,6 +165,7 @@ pub(crate) enum Call {
         is_json: bool,
         /// The number of leases to which the keys are attached.
         leases: u32,
+        prev_kv: bool,
     },
     Txn {
         space: Space,
@@ -297,15 +299,22 @@ impl Load {
                 ..
             } => return Err("--leases does not work with --gateway".into()),
             Call::Put {
+                is_json: true,
+                prev_kv: true,
+                ..
+            } => return Err("--prev-kv does not work with --gateway".into()),
+            Call::Put {
                 space,
                 value_size,
                 is_json,
                 leases,
+                prev_kv,
             } => Workload::Put {
                 keys: space.keys()?,
                 values: Values::new(*value_size, space.seed),
                 is_json: *is_json,
                 leases: LeaseIds::new(*leases, space.seed),
+                prev_kv: *prev_kv,
             },
             Call::Range {
                 space,
@@ -495,6 +504,7 @@ fn watching(settings: &Settings) -> Result<Watching, String> {
         value_size,
         is_json: false,
         leases: 0,
+        prev_kv: false,
     };
     let load = load(settings, call)?.check_puts()?;
     let watching = Watching {
@@ -667,6 +677,7 @@ mod tests {
             ("bench put --duration 5", "missing unit"),
             ("bench put --order backwards", "--order"),
             ("bench put --gateway --leases 1", "--gateway"),
+            ("bench put --gateway --prev-kv", "--gateway"),
             ("bench put foo", "foo"),
             ("bench bogus", "bogus"),
             ("bench put --key-size 2", "--key-size is 2"),

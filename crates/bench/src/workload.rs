@@ -22,6 +22,7 @@ pub(crate) enum Workload {
         values: Values,
         is_json: bool,
         leases: LeaseIds,
+        prev_kv: bool,
     },
     /// Puts a key in a transaction.
     Txn { keys: Keys, values: Values },
@@ -72,9 +73,11 @@ impl Workload {
                 keys,
                 values,
                 leases,
+                prev_kv,
                 ..
             } => wire::frame(&PutRequest {
                 lease: leases.of(operation),
+                prev_kv: *prev_kv,
                 key: keys.key(keys.number(operation)),
                 value: values.value(operation),
                 ..Default::default()

@@ -5,7 +5,10 @@ use serde_json::{Value, json};
 use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
-use super::{bare_disk, costs, fan_out, lists, others, overload, stalls, store, threads, users};
+use super::{
+    bare_disk, costly_writes, costs, fan_out, lists, others, overload, stalls, store, threads,
+    users,
+};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -123,6 +126,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "threads",
         kinds: &[Kind::Tenet, Kind::Earlier],
         run: threads::threads,
+    },
+    Group {
+        name: "costly-writes",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: costly_writes::costly_writes,
     },
     Group {
         name: "others",

@@ -22,7 +22,8 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
-The machine would evict what the load has left in the page cache at any time, with many reports. So that is dropped first, and the windows begin once reports have ceased. Most gets read from the disk.
+The machine evicts its page cache although memory is free, which causes reports, also without any work. So what the load has left is dropped first, and the windows begin after 5 s without a report. Most gets read from the disk.
+The new member fills the cache again, with the newest GiB of its snapshot, so its row has reports throughout.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
