@@ -302,6 +302,9 @@ impl RealDisk {
 
     fn rename(&mut self, from: &FilePath, to: FilePath) -> io::Result<()> {
         fs::rename(self.roots.locate(from), self.roots.locate(&to))?;
+        if let Some(segment) = &mut self.segment {
+            segment.follow_rename(from, &to);
+        }
         // Open files stay open under their new names, so they keep their locks. This includes files
         // below a renamed directory.
         let below = format!("{from}/");
@@ -551,6 +554,24 @@ mod tests {
         disk.run(vec![write(4, "ef"), write(6, "g")]).unwrap();
         assert_eq!(disk.read_at(&path, 0, 9).unwrap(), "aBCdefg\0\0");
         assert_eq!(disk.len(&path).unwrap(), Some(8_192));
+    }
+
+    #[test]
+    fn a_segment_is_continued_under_its_own_new_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut disk = disk(dir.path()).for_appends();
+        let path = |name: &str| FilePath::new(WAL_DIR).join(name);
+        fs::create_dir_all(dir.path().join(WAL_DIR)).unwrap();
+        for name in ["0.tmp", "1.tmp"] {
+            disk.create(path(name), 8_192).unwrap();
+        }
+        disk.write_wal(&path("0.tmp"), 0, b"ab").unwrap();
+        disk.rename(&path("0.tmp"), path("0.wal")).unwrap();
+        disk.rename(&path("1.tmp"), path("1.wal")).unwrap();
+        let segment = disk.segment.as_ref().unwrap();
+        assert!(segment.is_continued_by(&path("0.wal"), 2));
+        disk.write_wal(&path("0.wal"), 2, b"c").unwrap();
+        assert_eq!(disk.read_at(&path("0.wal"), 0, 4).unwrap(), "abc\0");
     }
 
     fn shrinks(file: &File, patience_ms: u32) -> bool {

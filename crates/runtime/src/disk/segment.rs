@@ -68,6 +68,13 @@ impl OpenSegment {
         &self.path
     }
 
+    /// Takes the new name, if it is this segment's. Opening it again would read its last block.
+    pub(super) fn follow_rename(&mut self, from: &FilePath, to: &FilePath) {
+        if self.path == *from {
+            self.path = to.clone();
+        }
+    }
+
     /// Writes zeros behind the end, if the next append is likely to be small and to reach a new block.
     pub(super) fn zero_ahead(&mut self) -> io::Result<()> {
         let direct = self.direct.as_mut();
