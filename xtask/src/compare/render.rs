@@ -411,7 +411,10 @@ impl Table {
     ) {
         let mut cells = Vec::from_iter(self.servers.iter().map(|server| cell(server)));
         if self.servers.contains(&Kind::Etcd.name()) {
-            cells.push(ratio.map(|ratio| format!("**{ratio:.2}**")));
+            cells.push(ratio.map(|ratio| match ratio < 0.005 {
+                true => "**< 0.01**".to_owned(),
+                false => format!("**{ratio:.2}**"),
+            }));
         }
         let cells = cells.iter().map(|cell| cell.as_deref().unwrap_or("–"));
         let cells = Vec::from_iter(cells).join(" | ");
