@@ -55,11 +55,12 @@ impl View {
         mut see: impl FnMut(&[u8], KeyRevision) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         let mut whole = Vec::new();
-        self.tree.visit(KeyRange::From(from, to), at, |key, entry| {
-            whole.clear();
-            key.copy_part(0..key.len(), &mut whole);
-            see(&whole, KeyRevision(*entry))
-        })
+        self.tree
+            .visit_all(KeyRange::From(from, to), at, |key, entry| {
+                whole.clear();
+                key.copy_part(0..key.len(), &mut whole);
+                see(&whole, KeyRevision(*entry))
+            })
     }
 
     /// The number of live keys that [`View::walk`] would visit, without visiting each.

@@ -26,8 +26,7 @@ impl Tree {
             return 0;
         }
         let mut count = Count {
-            // What was created or deleted later was added in place after this tree was shared.
-            summarized: at.min(self.root.sum.get().liveness_changed),
+            summarized: self.summarized(at),
             visible: self.newest.min(Rev::new(at, u32::MAX)),
             at,
             to,
@@ -37,11 +36,17 @@ impl Tree {
         count.child(&self.root, Some(from), None);
         count.live
     }
+
+    /// A summary holds for `at` if no key was created or deleted in its subtree after this revision.
+    pub(super) fn summarized(&self, at: i64) -> i64 {
+        // What was created or deleted later was added in place after this tree was shared.
+        at.min(self.root.sum.get().liveness_changed)
+    }
 }
 
 struct Count<'a> {
     at: i64,
-    /// A summary holds for `at` if no key was created or deleted in its subtree after this revision.
+    /// See [`Tree::summarized`].
     summarized: i64,
     /// The newest write in place that matters.
     visible: Rev,

@@ -99,17 +99,20 @@ impl Twin {
     fn compare_range(&self, range: KeyRange<'_>, at: i64) {
         let expected = self.in_range(range, at);
         let mut found = Vec::new();
-        let end: ControlFlow<()> = self.tree.visit(range, at, |key, entry| {
+        let end: ControlFlow<()> = self.tree.visit_all(range, at, |key, entry| {
             found.push((key.to_vec(), plain(entry)));
             ControlFlow::Continue(())
         });
         assert!(end.is_continue());
         assert_eq!(found, expected, "{range:?} at {at}");
-        let live = expected
-            .iter()
-            .filter(|(_, entry)| !entry.tombstone)
-            .count();
+        found.retain(|(_, entry)| !entry.tombstone);
+        let live = found.len();
         assert_eq!(self.tree.count(range, at), live as u64, "{range:?} at {at}");
+        for skipped in [0, live / 2, live.saturating_sub(1), live] {
+            let mut rest = visited(&self.tree, range, at, skipped as u64);
+            rest.retain(|(_, entry)| !entry.tombstone);
+            assert_eq!(rest, found[skipped..], "{range:?} at {at} after {skipped}");
+        }
     }
 
     fn compare_entries(&self, from: &[u8], rev: Rev) {
@@ -185,6 +188,15 @@ impl Twin {
         self.compacted = at;
         gone
     }
+}
+
+fn visited(tree: &Tree, range: KeyRange<'_>, at: i64, skipped: u64) -> Vec<(Vec<u8>, Entry)> {
+    let mut found = Vec::new();
+    let _: ControlFlow<()> = tree.visit_after(range, at, skipped, |key, entry| {
+        found.push((key.to_vec(), plain(entry)));
+        ControlFlow::Continue(())
+    });
+    found
 }
 
 /// An entry without its place in a leaf.
@@ -363,6 +375,20 @@ fn a_deletion_copies_nothing_and_stays_hidden_from_earlier_readers() {
     assert_eq!(seen(&tree, 3), (true, 97));
     assert_eq!([seen(&tree, 2), seen(&earlier, i64::MAX)], [(false, 98); 2]);
     assert_eq!((tree.live(), earlier.live()), (99, 100));
+}
+
+#[test]
+fn a_visit_passes_deleted_keys_unless_they_were_alive_for_it() {
+    let mut tree = hundred_keys();
+    let earlier = tree.share();
+    for number in (0..100).filter(|number| *number != 60) {
+        tree.delete(format!("{number:03}").as_bytes(), Rev::new(3, number), None);
+    }
+    let seen = visited(&tree, ALL, 3, 0);
+    assert!(seen.iter().any(|(key, _)| key == b"060"));
+    assert!(seen.len() <= 2 * LEAF_ENTRIES_MAX, "{}", seen.len());
+    assert_eq!(visited(&tree, ALL, 2, 0).len(), 100);
+    assert_eq!(visited(&earlier, ALL, i64::MAX, 0).len(), 100);
 }
 
 #[test]

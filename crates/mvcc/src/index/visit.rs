@@ -3,23 +3,56 @@
 use super::inner::SepRef;
 use super::recent::in_key_order;
 use super::span::Span;
-use super::{Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
+use super::{Child, Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
 use std::ops::{ControlFlow, Range};
 use tenet_store::Rev;
 
 impl Tree {
     /// Calls `see` with each key of the range that has an entry up to main revision `at`, in order,
     /// and with the newest such entry, tombstones included.
+    pub(crate) fn visit_all<B>(
+        &self,
+        range: KeyRange<'_>,
+        at: i64,
+        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+    ) -> ControlFlow<B> {
+        self.walk(range, at, None, see)
+    }
+
+    /// The same without subtrees that have no live key, so that the deleted keys of a lock or a queue
+    /// cost nothing. The other tombstones are shown, for callers that limit their work.
     pub(crate) fn visit<B>(
         &self,
         range: KeyRange<'_>,
         at: i64,
+        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+    ) -> ControlFlow<B> {
+        self.visit_after(range, at, 0, see)
+    }
+
+    /// The same, behind the first `skipped` live keys. These take the time of a [count](Tree::count).
+    pub(crate) fn visit_after<B>(
+        &self,
+        range: KeyRange<'_>,
+        at: i64,
+        skipped: u64,
+        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+    ) -> ControlFlow<B> {
+        self.walk(range, at, Some(skipped), see)
+    }
+
+    fn walk<B>(
+        &self,
+        range: KeyRange<'_>,
+        at: i64,
+        skipped: Option<u64>,
         mut see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
+        let to_skip = skipped.unwrap_or(0);
         let (from, to) = match range {
             KeyRange::From(from, to) => (from, to),
             KeyRange::One(key) => {
-                return match self.find(key, at) {
+                return match self.find(key, at).filter(|_| to_skip == 0) {
                     Some(entry) => see(KeyRef::of(key), &entry),
                     None => ControlFlow::Continue(()),
                 };
@@ -34,6 +67,8 @@ impl Tree {
             from: Some(from),
             to,
             found: false,
+            summarized: skipped.map(|_| self.summarized(at)),
+            to_skip,
             see,
         };
         match walk.node(&self.root.node, None) {
@@ -175,6 +210,10 @@ struct Walk<'a, F> {
     /// Whether the last key of the previous leaf had an entry up to `at`, so that its entries in
     /// the next leaf are superseded.
     found: bool,
+    /// See [`Tree::summarized`]; `None` if every tombstone is wanted.
+    summarized: Option<i64>,
+    /// The number of live keys that are still to be passed.
+    to_skip: u64,
     see: F,
 }
 
@@ -199,9 +238,35 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
                     continue;
                 }
             }
-            self.node(&child.node, child_upper)?;
+            if !self.skip_by_summary(child) {
+                self.node(&child.node, child_upper)?;
+            }
         }
         ControlFlow::Continue(())
+    }
+
+    /// Passes a child that has no live keys but those to be skipped. Returns whether it did.
+    fn skip_by_summary(&mut self, child: &Child) -> bool {
+        let sum = child.sum.get();
+        let holds = self
+            .summarized
+            .is_some_and(|last| sum.liveness_changed <= last);
+        // The summary does not count a key whose head is in an earlier leaf, so that one must be done.
+        // None is before the first leaf, where the range may begin in the middle.
+        let skips = holds && self.found && sum.live <= self.to_skip;
+        if skips {
+            self.to_skip -= sum.live;
+        }
+        skips
+    }
+
+    #[inline]
+    fn show(&mut self, key: KeyRef<'_>, entry: &Entry) -> ControlFlow<Stop<B>> {
+        if self.to_skip > 0 {
+            self.to_skip -= u64::from(!entry.tombstone);
+            return ControlFlow::Continue(());
+        }
+        (self.see)(key, entry).map_break(Stop::Seen)
     }
 
     /// Whether a child between these separators holds only entries of one key that are all too old
@@ -220,7 +285,7 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
         let mut next = span.first;
         for (position, rest, rev) in &in_key_order(span.new_keys(self.visible)) {
             self.keys(leaf, next..*position)?;
-            (self.see)(leaf.keys().with_prefix(rest), &Entry::first(*rev)).map_break(Stop::Seen)?;
+            self.show(leaf.keys().with_prefix(rest), &Entry::first(*rev))?;
             next = *position;
         }
         self.keys(leaf, next..span.end)?;
@@ -243,7 +308,7 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
                     let entry = leaf.with_overwrites(entries.at(pos), self.visible);
                     found = entry.main <= self.at;
                     if found {
-                        (self.see)(keys.get(key), &entry).map_break(Stop::Seen)?;
+                        self.show(keys.get(key), &entry)?;
                     }
                 }
                 pos += 1;
