@@ -25,6 +25,7 @@ mod range;
 mod record;
 mod recover;
 mod request;
+mod select;
 mod stream;
 mod txn;
 mod usage;

@@ -96,6 +96,11 @@ impl Plan {
         self.order == Order::Explicit { descending: true }
     }
 
+    /// Whether the result is the end of the range, as many keys as the limit.
+    pub(crate) fn wants_last_keys(&self) -> bool {
+        self.is_descending() && self.target == SortTarget::Key && self.filters == Filters::default()
+    }
+
     pub(crate) fn sort<T>(&self, items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
         if self.is_descending() {
             items.sort_by(|a, b| compare(b, a));

@@ -3,12 +3,13 @@
 //! Counts, limits, filters and all orders except that by value are decided from the index; only the
 //! key-values in the result are read.
 
-use crate::index::{Entry, KeyRange, KeyRef, Tree};
+use crate::index::{Entry, KeyRange, Tree};
 use crate::long::{LongRange, Opened};
 use crate::placeholder::placeholder;
 use crate::plan::{self, Order, Plan};
 use crate::record;
-use crate::{MvccError, RangeResult};
+use crate::select::{Selected, Selection};
+use crate::{KeyMeta, MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::convert::Infallible;
@@ -67,7 +68,9 @@ impl<R: Records> Reader<'_, R> {
                 let gathered = self.gather(range, &plan, None)?;
                 Ok(self.in_order(range, &plan, gathered))
             }
-            (Order::Explicit { .. }, _) => self.sorted(range, &plan),
+            (Order::Explicit { .. }, _) => {
+                self.sorted(&Selection::new(self.tree, range, &plan), &plan)
+            }
         }
     }
 
@@ -80,8 +83,9 @@ impl<R: Records> Reader<'_, R> {
         let range = KeyRange::new(&req.key, &req.range_end);
         let plan = Plan::new(req, at);
         if let Order::Explicit { .. } = plan.order {
-            return if self.is_short(range, at) {
-                self.sorted(range, &plan).map(Opened::Whole)
+            let selection = Selection::new(self.tree, range, &plan);
+            return if self.is_short(&selection) {
+                self.sorted(&selection, &plan).map(Opened::Whole)
             } else {
                 Ok(Opened::Sorted)
             };
@@ -105,18 +109,20 @@ impl<R: Records> Reader<'_, R> {
         }
     }
 
-    /// Whether the whole range has few enough keys and bytes to be held in memory.
-    fn is_short(&self, range: KeyRange<'_>, at: i64) -> bool {
+    /// Whether few keys have to be examined, and all that pass the filters can be held in memory.
+    fn is_short(&self, selection: &Selection<'_>) -> bool {
         let (mut keys, mut bytes) = (0, 0);
-        let walked = self.tree.visit(range, at, |_, entry| {
+        let walked = selection.examine(|_, entry, is_admitted| {
             keys += 1;
-            bytes += self.records.len(entry.rev()).unwrap_or(0);
+            if is_admitted {
+                bytes += self.records.len(entry.rev()).unwrap_or(0);
+            }
             if keys > RANGE_PIECE_KEYS || bytes > RANGE_WHOLE_BYTES {
                 return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
         });
-        walked.is_continue()
+        walked != ControlFlow::Break(Some(()))
     }
 
     /// The newest key-value.
@@ -128,17 +134,26 @@ impl<R: Records> Reader<'_, R> {
     /// The live keys of a range.
     pub(crate) fn keys(&self, range: KeyRange<'_>) -> Vec<Bytes> {
         let mut keys = Vec::new();
-        self.each_live(range, self.revision, |key, _| keys.push(key.to_bytes()));
-        keys
-    }
-
-    fn each_live(&self, range: KeyRange<'_>, at: i64, mut see: impl FnMut(KeyRef<'_>, &Entry)) {
-        let ControlFlow::Continue(()) = self.tree.visit(range, at, |key, entry| {
+        let ControlFlow::Continue(()) = self.tree.visit(range, self.revision, |key, entry| {
             if !entry.tombstone {
-                see(key, entry);
+                keys.push(key.to_bytes());
             }
             ControlFlow::<Infallible>::Continue(())
         });
+        keys
+    }
+
+    /// Whether `holds` is true of each live key of a range; `None` if there is none.
+    pub(crate) fn all(&self, range: KeyRange<'_>, holds: impl Fn(KeyMeta) -> bool) -> Option<bool> {
+        let mut is_empty = true;
+        let walked = self.tree.visit(range, self.revision, |_, entry| {
+            is_empty &= entry.tombstone;
+            match entry.tombstone || holds(KeyMeta::of(entry)) {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        });
+        (!is_empty).then_some(walked.is_continue())
     }
 
     pub(crate) fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
@@ -250,55 +265,20 @@ impl<R: Records> Reader<'_, R> {
         plan.finish(kvs, cut, count)
     }
 
-    /// Runs a range with a sort order or filters, which examines all keys.
-    fn sorted(&self, range: KeyRange<'_>, plan: &Plan) -> Result<RangeResult, MvccError> {
-        let mut count = 0;
-        let mut found: Vec<(Bytes, Entry)> = Vec::new();
-        self.each_live(range, plan.at, |key, entry| {
-            count += 1;
-            if plan.filters.admit(entry) {
-                let key = if plan.from_index {
-                    key.to_bytes()
-                } else {
-                    Bytes::new()
-                };
-                found.push((key, *entry));
-            }
-        });
-        let read = |(key, entry): (Bytes, Entry)| {
-            if plan.from_index {
-                Ok(from_index(key, &entry))
-            } else {
-                self.read(&entry)
-            }
-        };
+    /// Runs a range with a sort order or filters.
+    fn sorted(&self, selection: &Selection<'_>, plan: &Plan) -> Result<RangeResult, MvccError> {
+        if plan.from_index {
+            let found = selection.run(|key, entry| from_index(key.to_bytes(), entry));
+            return Ok(plan.finish(found.items, found.cut, found.count));
+        }
+        let Selected { items, cut, count } = selection.run(|_, entry| *entry);
+        let kvs = items.iter().map(|entry| self.read(entry));
+        let mut kvs = kvs.collect::<Result<Vec<_>, _>>()?;
         if plan.target == SortTarget::Value {
-            let mut kvs = collect(found, read)?;
             plan.sort(&mut kvs, |a, b| a.value.cmp(&b.value));
-            return Ok(plan.finish(kvs, false, count));
         }
-        match plan.target {
-            SortTarget::Version => plan.sort(&mut found, |a, b| a.1.version.cmp(&b.1.version)),
-            SortTarget::Create => plan.sort(&mut found, |a, b| a.1.create.cmp(&b.1.create)),
-            SortTarget::Mod => plan.sort(&mut found, |a, b| a.1.main.cmp(&b.1.main)),
-            // Keys come in order.
-            SortTarget::Key | SortTarget::Value => {
-                if plan.is_descending() {
-                    found.reverse();
-                }
-            }
-        }
-        let cut = found.len() > plan.limit;
-        found.truncate(plan.limit);
-        Ok(plan.finish(collect(found, read)?, cut, count))
+        Ok(plan.finish(kvs, cut, count))
     }
-}
-
-fn collect<T>(
-    found: Vec<T>,
-    read: impl Fn(T) -> Result<KeyValue, ReadError>,
-) -> Result<Vec<KeyValue>, ReadError> {
-    found.into_iter().map(read).collect()
 }
 
 pub(crate) fn from_index(key: Bytes, entry: &Entry) -> KeyValue {

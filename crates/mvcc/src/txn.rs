@@ -134,11 +134,17 @@ impl<'a> WriteTxn<'a> {
     #[must_use]
     pub fn head(&self, key: &[u8]) -> Option<KeyMeta> {
         let head = self.mvcc.tree.head_by(key, self.mvcc.paths.peek(key))?;
-        Some(KeyMeta {
-            create_revision: Revision(head.create),
-            mod_revision: Revision(head.main),
-            version: head.version,
-        })
+        Some(KeyMeta::of(&head))
+    }
+
+    /// Like [`View::all_keys`](crate::View::all_keys), own writes included.
+    pub fn all_keys(
+        &self,
+        key: &[u8],
+        range_end: &[u8],
+        holds: impl Fn(KeyMeta) -> bool,
+    ) -> Option<bool> {
+        self.reader().all(KeyRange::new(key, range_end), holds)
     }
 
     /// The newest key-value, own writes included. An unreadable record counts as missing, and

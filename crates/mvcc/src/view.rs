@@ -1,9 +1,9 @@
 //! The readers' side of the key-value store: published views.
 
 use crate::hash::{self, CompactionHashes, HashJob, Visibility};
-use crate::index::SharedTree;
+use crate::index::{KeyRange, SharedTree};
 use crate::range::Reader;
-use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
+use crate::{KeyMeta, KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use tenet_base::crc::{self, Combiner};
@@ -102,6 +102,18 @@ impl View {
             ReadMode::Blocking => self.reader(&self.store).open(req),
             ReadMode::Cached => self.reader(CachedView(&self.store)).open(req),
         }
+    }
+
+    /// Whether `holds` is true of each live key of a range; `None` if there is none. Reads no record, and
+    /// ends at the first key of which it is false.
+    pub fn all_keys(
+        &self,
+        key: &[u8],
+        range_end: &[u8],
+        holds: impl Fn(KeyMeta) -> bool,
+    ) -> Option<bool> {
+        self.reader(&self.store)
+            .all(KeyRange::new(key, range_end), holds)
     }
 
     /// The hash of what is visible at `revision` (0 means the current one), by etcd's rules: if the

@@ -9,7 +9,7 @@ use crate::read::ReadFailure;
 use bytes::Bytes;
 use std::cmp::Ordering;
 use tenet_base::LeaseId;
-use tenet_mvcc::{MvccError, RangeResult, View, WriteTxn};
+use tenet_mvcc::{KeyMeta, MvccError, RangeResult, View, WriteTxn};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -76,6 +76,8 @@ pub(crate) trait Reader {
     fn revision(&self) -> i64;
     /// The newest key-value, with value and lease only if `whole`.
     fn newest(&self, key: &Bytes, whole: bool) -> Result<Option<KeyValue>, MvccError>;
+    /// Whether a compare that needs no record holds for each key of its range; `None` if there is none.
+    fn holds_in_index(&self, compare: &Compare) -> Option<bool>;
     /// A range.
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError>;
 }
@@ -89,12 +91,13 @@ impl Reader for WriteTxn<'_> {
         if whole {
             return Ok(self.get(key));
         }
-        Ok(self.head(key).map(|meta| KeyValue {
-            create_revision: meta.create_revision.get(),
-            mod_revision: meta.mod_revision.get(),
-            version: meta.version,
-            ..KeyValue::default()
-        }))
+        Ok(self.head(key).map(without_record))
+    }
+
+    fn holds_in_index(&self, compare: &Compare) -> Option<bool> {
+        self.all_keys(&compare.key, &compare.range_end, |meta| {
+            holds_for(compare, &without_record(meta))
+        })
     }
 
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
@@ -119,11 +122,26 @@ impl Reader for ViewReader<'_> {
         Ok(self.range(&request)?.kvs.pop())
     }
 
+    fn holds_in_index(&self, compare: &Compare) -> Option<bool> {
+        self.0.all_keys(&compare.key, &compare.range_end, |meta| {
+            holds_for(compare, &without_record(meta))
+        })
+    }
+
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
         match self.1 {
             ReadMode::Blocking => self.0.range(request),
             ReadMode::Cached => self.0.range_cached(request),
         }
+    }
+}
+
+fn without_record(meta: KeyMeta) -> KeyValue {
+    KeyValue {
+        create_revision: meta.create_revision.get(),
+        mod_revision: meta.mod_revision.get(),
+        version: meta.version,
+        ..KeyValue::default()
     }
 }
 
@@ -198,10 +216,13 @@ fn holds(state: &impl Reader, compare: &Compare) -> Result<bool, MvccError> {
         let kv = state.newest(&compare.key, whole)?;
         return Ok(holds_for_all(compare, kv.as_slice()));
     }
+    if !whole {
+        let holds = state.holds_in_index(compare);
+        return Ok(holds.unwrap_or_else(|| holds_for_all(compare, &[])));
+    }
     let request = RangeRequest {
         key: compare.key.clone(),
         range_end: compare.range_end.clone(),
-        keys_only: !whole,
         ..RangeRequest::default()
     };
     Ok(holds_for_all(compare, &state.range(&request)?.kvs))

@@ -5,14 +5,15 @@
 //! first bytes, and reads further only where these are equal.
 
 use super::{Form, Item, Length, LongRange, Measured, Piece, Rest};
-use super::{len_of, record_at, without_value};
-use crate::index::{Entry, KeyRange};
-use crate::plan::{self, Order, Plan};
+use super::{len_of, named, record_at, without_value};
+use crate::index::{Entry, KeyRange, KeyRef};
+use crate::plan::{self, Plan};
 use crate::record;
+use crate::select::{Selected, Selection, held_keys_max};
 use crate::{MvccError, View};
 use bytes::Bytes;
 use std::cmp::Ordering;
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 use tenet_base::Revision;
 use tenet_base::limits::{RANGE_SORT_BYTES, RANGE_SORT_ENTRY_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
@@ -84,15 +85,6 @@ impl SortedRange {
     }
 }
 
-/// The result of a walk over the whole range.
-struct Found {
-    /// Each record with its sort key.
-    items: Vec<(i64, Item)>,
-    /// Whether the limit ended the walk early.
-    cut: bool,
-    count: u64,
-}
-
 impl View {
     /// The approximate memory that [`View::sort_range`] needs for a request.
     #[must_use]
@@ -100,7 +92,8 @@ impl View {
         match plan::revision_of(req, self.revision, self.compacted) {
             Ok(at) => {
                 let range = KeyRange::new(&req.key, &req.range_end);
-                self.tree.count(range, at) as usize * RANGE_SORT_ENTRY_BYTES
+                let keys = self.tree.count(range, at) as usize;
+                keys.min(held_keys_max(&Plan::new(req, at))) * RANGE_SORT_ENTRY_BYTES
             }
             Err(_) => 0,
         }
@@ -116,26 +109,30 @@ impl View {
         let range = KeyRange::new(&req.key, &req.range_end);
         let plan = Plan::new(req, at);
         let form = Form::of(&plan);
-        let Found {
-            mut items,
+        let item = |key: KeyRef<'_>, entry: &Entry| match form {
+            Form::FromIndex => Item::new(entry.rev(), len_of(self, form, key, entry)),
+            // The store is asked only for those that are left in the end.
+            Form::Record | Form::WithoutValue => Item::new(entry.rev(), 0),
+        };
+        let Selected {
+            items: mut list,
             cut,
             count,
-        } = find(self, range, &plan, form);
-        match plan.target {
-            // Keys come in order.
-            SortTarget::Key if plan.is_descending() => items.reverse(),
-            SortTarget::Key => {}
-            SortTarget::Value => by_value(self, &plan, &mut items)?,
-            _ => plan.sort(&mut items, |a, b| a.0.cmp(&b.0)),
+        } = Selection::new(&self.tree, range, &plan).run(item);
+        if plan.target == SortTarget::Value {
+            by_value(self, &plan, &mut list)?;
         }
-        let more = cut || items.len() > plan.limit;
-        items.truncate(plan.limit);
-        if form == Form::WithoutValue {
-            for (_, item) in &mut items {
-                *item = shortened(self, form, item.rev())?;
-            }
+        let more = cut || list.len() > plan.limit;
+        list.truncate(plan.limit);
+        list.shrink_to_fit();
+        for item in &mut list {
+            let rev = item.rev();
+            *item = match form {
+                Form::FromIndex => break,
+                Form::Record => Item::new(rev, named(rev, self.store.info(rev)).len),
+                Form::WithoutValue => shortened(self, form, rev)?,
+            };
         }
-        let list: Vec<Item> = items.into_iter().map(|(_, item)| item).collect();
         Ok(SortedRange {
             at,
             form,
@@ -155,52 +152,8 @@ fn shortened(view: &View, form: Form, rev: Rev) -> Result<Item, MvccError> {
     Ok(Item::new(rev, record.len()))
 }
 
-/// The records that may be in the result, in key order.
-fn find(view: &View, range: KeyRange<'_>, plan: &Plan, form: Form) -> Found {
-    // A sort target without a sort order only sorts the keys up to the limit, and one more.
-    let read_max = match plan.order {
-        Order::Natural => plan.limit.saturating_add(1),
-        Order::Explicit { .. } => usize::MAX,
-    };
-    let mut found = Found {
-        items: Vec::new(),
-        cut: false,
-        count: 0,
-    };
-    // A visitor that breaks has found what it needs.
-    let _ = view.tree.visit(range, plan.at, |key, entry| {
-        if entry.tombstone {
-            return ControlFlow::Continue(());
-        }
-        if found.items.len() == read_max {
-            found.cut = true;
-            return ControlFlow::Break(());
-        }
-        found.count += 1;
-        if plan.filters.admit(entry) {
-            let len = len_of(view, form, key, entry);
-            let item = Item::new(entry.rev(), len);
-            found.items.push((ordered_by(plan.target, entry), item));
-        }
-        ControlFlow::Continue(())
-    });
-    if found.cut {
-        found.count = view.tree.count(range, plan.at);
-    }
-    found
-}
-
-fn ordered_by(target: SortTarget, entry: &Entry) -> i64 {
-    match target {
-        SortTarget::Version => entry.version,
-        SortTarget::Create => entry.create,
-        SortTarget::Mod => entry.main,
-        SortTarget::Key | SortTarget::Value => 0,
-    }
-}
-
 /// Sorts by value; equal values stay in key order.
-fn by_value(view: &View, plan: &Plan, items: &mut [(i64, Item)]) -> Result<(), MvccError> {
+fn by_value(view: &View, plan: &Plan, items: &mut [Item]) -> Result<(), MvccError> {
     // Runs of records whose values are equal up to an offset.
     let mut runs: Vec<(Range<usize>, usize)> = vec![(0..items.len(), 0)];
     while let Some((run, skip)) = runs.pop() {
@@ -254,12 +207,7 @@ impl Blocks {
 }
 
 /// Sorts a run by one block of each value, at offset `skip`.
-fn sort_run(
-    view: &View,
-    plan: &Plan,
-    run: &mut [(i64, Item)],
-    skip: usize,
-) -> Result<Blocks, MvccError> {
+fn sort_run(view: &View, plan: &Plan, run: &mut [Item], skip: usize) -> Result<Blocks, MvccError> {
     let share = RANGE_SORT_BYTES / run.len().max(1);
     let mut blocks = Blocks {
         bytes: Vec::new(),
@@ -267,7 +215,7 @@ fn sort_run(
         block_bytes: share.clamp(BLOCK_BYTES.0, BLOCK_BYTES.1),
         order: (0..run.len() as u32).collect(),
     };
-    for (_, item) in &*run {
+    for item in &*run {
         let data = record_at(view, item.rev(), ReadMode::Blocking)?;
         let Some(parts) = record::parse(&data) else {
             panic!(
@@ -285,7 +233,7 @@ fn sort_run(
         blocks.number(*a as usize).cmp(blocks.number(*b as usize))
     };
     plan.sort(&mut order, compare);
-    let sorted: Vec<(i64, Item)> = order.iter().map(|&at| run[at as usize]).collect();
+    let sorted: Vec<Item> = order.iter().map(|&at| run[at as usize]).collect();
     run.copy_from_slice(&sorted);
     blocks.order = order;
     Ok(blocks)
