@@ -131,8 +131,8 @@ impl<'a> Writer<'a> {
         } else {
             let keys = self.txn.keys(&request.key, &request.range_end);
             self.txn.delete_all_live(&keys);
-            for key in &keys {
-                self.leases.attach_key(key, LeaseId::ZERO);
+            if let Some((first, last)) = keys.first().zip(keys.last()) {
+                self.leases.detach_range(first, last);
             }
             keys.len() as i64
         };

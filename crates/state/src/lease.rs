@@ -139,6 +139,24 @@ impl Leases {
         }
     }
 
+    /// Detaches all keys from `first` up to and including `last`.
+    pub(crate) fn detach_range(&mut self, first: &Bytes, last: &Bytes) {
+        let mut ids = self.by_key.remove_range(first, last);
+        ids.dedup();
+        ids.sort_unstable();
+        ids.dedup();
+        for id in ids {
+            let Some(Lease { keys, .. }) = self.by_id.get_mut(&id) else {
+                continue;
+            };
+            if keys.first() >= Some(first) && keys.last() <= Some(last) {
+                keys.clear();
+            } else {
+                keys.extract_if(first..=last, |_| true).for_each(drop);
+            }
+        }
+    }
+
     pub(crate) fn contains(&self, id: LeaseId) -> bool {
         self.by_id.contains_key(&id)
     }
@@ -224,6 +242,21 @@ mod tests {
         leases.attach_key(b"a", LeaseId::ZERO);
         leases.attach_key(b"never leased", LeaseId::ZERO);
         assert!(keys(&leases, 2).is_empty());
+    }
+
+    #[test]
+    fn a_range_is_detached_with_both_its_ends_and_nothing_beyond() {
+        let mut leases = Leases::new(2);
+        for (id, attached) in [(1, b"ab"), (2, b"cd"), (3, b"ef")] {
+            grant(&mut leases, id, 60).unwrap();
+            for key in attached {
+                leases.attach_key(&[*key], LeaseId(id));
+            }
+        }
+        leases.detach_range(&"b".into(), &"e".into());
+        let left = [1, 2, 3].map(|id| keys(&leases, id).concat());
+        assert_eq!(left, [&b"a"[..], b"", b"f"]);
+        assert!(leases.key_entries().map(|(key, _)| key).eq([b"a", b"f"]));
     }
 
     #[test]

@@ -118,10 +118,15 @@ impl Keys {
     }
 
     pub(super) fn remove(&mut self, at: usize) {
-        let span = self.start(at)..self.rests.remove(at).end;
-        for moved in &mut self.rests[at..] {
+        self.remove_many(at..at + 1);
+    }
+
+    pub(super) fn remove_many(&mut self, numbers: Range<usize>) {
+        let span = self.start(numbers.start)..self.start(numbers.end);
+        for moved in &mut self.rests[numbers.end..] {
             moved.end -= span.len();
         }
+        self.rests.drain(numbers);
         self.bytes.drain(span);
     }
 

@@ -104,13 +104,31 @@ impl<V: Copy> SharedMap<V> {
         }
     }
 
+    /// Removes the keys from `first` up to and including `last`, which must not be below it. Returns their
+    /// values in any order.
+    pub(crate) fn remove_range(&mut self, first: &[u8], last: &[u8]) -> Vec<V> {
+        let mut removed = Vec::new();
+        Arc::make_mut(&mut self.root).remove_range(first, last, &mut removed);
+        self.lower_root();
+        removed
+    }
+
     /// Lets `shrink` take entries from the leaf for `key`.
     fn shrink_leaf<T>(&mut self, key: &[u8], shrink: impl FnOnce(&mut Node<V>) -> T) -> T {
         let result = Arc::make_mut(&mut self.root).shrink_leaf(key, shrink);
-        while let [only] = self.root.children() {
-            self.root = Arc::clone(only);
-        }
+        self.lower_root();
         result
+    }
+
+    /// Replaces an inner root that has fewer than two children.
+    fn lower_root(&mut self) {
+        while let Below::Children(children) = &self.root.below {
+            match &children[..] {
+                [] => *self = SharedMap::new(),
+                [only] => self.root = Arc::clone(only),
+                _ => break,
+            }
+        }
     }
 
     /// Whether it is too large to stay in the processor's cache.
@@ -246,14 +264,33 @@ impl<V: Copy> Node<V> {
         };
         let at = self.keys.rank(key);
         let result = Arc::make_mut(&mut children[at]).shrink_leaf(key, shrink);
-        if children[at].len() <= SPLIT_LEN / 4 {
-            Node::dissolve(&mut self.keys, children, at);
-        }
+        Node::dissolve(&mut self.keys, children, at);
         result
     }
 
-    /// Removes a child that is empty, or joins it with a neighbour if they fill at most half of a node.
+    fn remove_range(&mut self, first: &[u8], last: &[u8], removed: &mut Vec<V>) {
+        let end = self.keys.rank(last);
+        match &mut self.below {
+            Below::Values(values) => {
+                let start = self.keys.find(first).unwrap_or_else(|above| above);
+                self.keys.remove_many(start..end);
+                removed.extend(values.drain(start..end));
+            }
+            // From the last on, so that the others keep their numbers.
+            Below::Children(children) => {
+                for at in (self.keys.rank(first)..=end).rev() {
+                    Arc::make_mut(&mut children[at]).remove_range(first, last, removed);
+                    Node::dissolve(&mut self.keys, children, at);
+                }
+            }
+        }
+    }
+
+    /// Removes a child that is empty, or joins a small one with a neighbour if they fill at most half of a node.
     fn dissolve(keys: &mut Keys, children: &mut Vec<Arc<Self>>, at: usize) {
+        if children[at].len() > SPLIT_LEN / 4 {
+            return;
+        }
         if children[at].len() == 0 {
             children.remove(at);
             if !children.is_empty() {

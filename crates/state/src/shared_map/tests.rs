@@ -68,6 +68,33 @@ fn it_behaves_like_a_plain_map_and_copies_never_change() {
 }
 
 #[test]
+fn a_range_is_removed_as_from_a_plain_map() {
+    let mut rng = SplitMix64::new(1);
+    let (mut map, mut twin) = (SharedMap::new(), BTreeMap::new());
+    for round in 0..400 {
+        for value in 0..rng.below(300) {
+            let key = random_key(&mut rng);
+            assert_eq!(map.insert(&key, value), twin.insert(key, value));
+        }
+        let mut ends = [random_key(&mut rng), random_key(&mut rng)];
+        if round % 20 == 0 {
+            ends = [vec![], vec![255; 11]];
+        }
+        ends.sort();
+        let [first, last] = ends;
+        let copy = (map.clone(), twin.clone());
+        let mut removed = map.remove_range(&first, &last);
+        let expected = twin.extract_if(first..=last, |_, _| true);
+        let mut expected = Vec::from_iter(expected.map(|(_, value)| value));
+        removed.sort_unstable();
+        expected.sort_unstable();
+        assert_eq!(removed, expected);
+        compare(&map, &twin);
+        compare(&copy.0, &copy.1);
+    }
+}
+
+#[test]
 fn ascending_keys_fill_the_nodes_and_thinned_nodes_are_joined() {
     let mut map = SharedMap::new();
     for key in 0..1_000u64 {
