@@ -9,12 +9,12 @@ use crate::placeholder::placeholder;
 use crate::plan::{self, Order, Plan};
 use crate::record;
 use crate::select::{Selected, Selection};
-use crate::{KeyMeta, MvccError, RangeResult};
+use crate::{MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
+use tenet_base::limits::{RANGE_PIECE_BYTES, RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::mvccpb::KeyValue;
@@ -143,17 +143,42 @@ impl<R: Records> Reader<'_, R> {
         keys
     }
 
-    /// Whether `holds` is true of each live key of a range; `None` if there is none.
-    pub(crate) fn all(&self, range: KeyRange<'_>, holds: impl Fn(KeyMeta) -> bool) -> Option<bool> {
-        let mut is_empty = true;
+    /// See [`View::all_hold`](crate::View::all_hold).
+    pub(crate) fn all_hold(
+        &self,
+        range: KeyRange<'_>,
+        whole: bool,
+        holds: impl Fn(&KeyValue) -> bool,
+    ) -> Result<Option<bool>, MvccError> {
+        let read = |revs: &mut Vec<Rev>| {
+            let mut kvs = Vec::new();
+            self.read_all(revs, &mut kvs)
+                .map(|()| kvs.iter().all(&holds))
+        };
+        let (mut is_empty, mut revs, mut bytes) = (true, Vec::new(), 0);
         let walked = self.tree.visit(range, self.revision, |_, entry| {
-            is_empty &= entry.tombstone;
-            match entry.tombstone || holds(KeyMeta::of(entry)) {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
+            if entry.tombstone {
+                return ControlFlow::Continue(());
+            }
+            is_empty = false;
+            let held = if whole {
+                revs.push(entry.rev());
+                bytes += KV_EXTRA_BYTES + self.records.len(entry.rev()).unwrap_or(0);
+                if bytes < RANGE_PIECE_BYTES {
+                    return ControlFlow::Continue(());
+                }
+                bytes = 0;
+                read(&mut revs)
+            } else {
+                Ok(holds(&from_index(Bytes::new(), entry)))
+            };
+            match held {
+                Ok(true) => ControlFlow::Continue(()),
+                decided => ControlFlow::Break(decided),
             }
         });
-        (!is_empty).then_some(walked.is_continue())
+        let held = walked.break_value().unwrap_or_else(|| read(&mut revs))?;
+        Ok((!is_empty).then_some(held))
     }
 
     pub(crate) fn read(&self, entry: &Entry) -> Result<KeyValue, ReadError> {
@@ -281,6 +306,7 @@ impl<R: Records> Reader<'_, R> {
     }
 }
 
+#[inline]
 pub(crate) fn from_index(key: Bytes, entry: &Entry) -> KeyValue {
     KeyValue {
         key,
@@ -308,6 +334,7 @@ mod tests {
     use tenet_proto::prost::Message as _;
 
     const KEYS: i64 = 4 * RANGE_PIECE_KEYS as i64 + 1;
+    const COUNTED_BYTES: usize = 1_024;
 
     /// Records that hold only their revision, and how often any was looked up.
     struct Counted {
@@ -333,12 +360,12 @@ mod tests {
 
         fn len(&self, _: Rev) -> Option<usize> {
             self.lookups.update(|lookups| lookups + 1);
-            Some(1)
+            Some(COUNTED_BYTES - KV_EXTRA_BYTES)
         }
     }
 
-    /// The result of a range of all keys, and the lookups that it took.
-    fn list(limit: i64, cold: Option<i64>) -> (Result<RangeResult, MvccError>, usize) {
+    /// The result of `read`, and the lookups that it took.
+    fn counted<T>(cold: Option<i64>, read: impl Fn(&Reader<'_, Counted>) -> T) -> (T, usize) {
         let mut tree = Tree::default();
         for main in 1..=KEYS {
             tree.put(&main.to_be_bytes(), Rev::new(main, 0), None);
@@ -351,13 +378,40 @@ mod tests {
             revision: KEYS,
             compacted: -1,
         };
-        let result = reader.range(&RangeRequest {
+        (read(&reader), reader.records.lookups.get())
+    }
+
+    /// The same for a range of all keys.
+    fn list(limit: i64, cold: Option<i64>) -> (Result<RangeResult, MvccError>, usize) {
+        let request = RangeRequest {
             key: Bytes::from_static(&[0]),
             range_end: Bytes::from_static(&[0]),
             limit,
             ..RangeRequest::default()
-        });
-        (result, reader.records.lookups.get())
+        };
+        counted(cold, |reader| reader.range(&request))
+    }
+
+    #[test]
+    fn a_compare_reads_in_pieces_until_one_decides() {
+        let all_but = |odd, whole, cold| {
+            counted(cold, |reader| {
+                reader.all_hold(KeyRange::From(&[], None), whole, |kv| {
+                    kv.mod_revision != odd
+                })
+            })
+        };
+        let piece = (RANGE_PIECE_BYTES / COUNTED_BYTES) as i64;
+        for (odd, read) in [(1, piece), (piece + 1, 2 * piece), (KEYS, KEYS), (0, KEYS)] {
+            assert_eq!(all_but(odd, false, None), (Ok(Some(odd == 0)), 0));
+            assert_eq!(
+                all_but(odd, true, None),
+                (Ok(Some(odd == 0)), 2 * read as usize)
+            );
+        }
+        for cold in [1, KEYS] {
+            assert_eq!(all_but(0, true, Some(cold)).0, Err(ReadError::Cold.into()));
+        }
     }
 
     #[test]

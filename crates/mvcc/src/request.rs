@@ -1,6 +1,5 @@
 //! The results and errors of reads.
 
-use crate::index::Entry;
 use tenet_base::Revision;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_store::ReadError;
@@ -54,17 +53,6 @@ pub struct KeyMeta {
     pub mod_revision: Revision,
     /// The number of writes since the key was created, including the first.
     pub version: i64,
-}
-
-impl KeyMeta {
-    #[inline]
-    pub(crate) fn of(entry: &Entry) -> KeyMeta {
-        KeyMeta {
-            create_revision: Revision(entry.create),
-            mod_revision: Revision(entry.main),
-            version: entry.version,
-        }
-    }
 }
 
 /// The result of HashKV.

@@ -134,17 +134,11 @@ impl<'a> WriteTxn<'a> {
     #[must_use]
     pub fn head(&self, key: &[u8]) -> Option<KeyMeta> {
         let head = self.mvcc.tree.head_by(key, self.mvcc.paths.peek(key))?;
-        Some(KeyMeta::of(&head))
-    }
-
-    /// Like [`View::all_keys`](crate::View::all_keys), own writes included.
-    pub fn all_keys(
-        &self,
-        key: &[u8],
-        range_end: &[u8],
-        holds: impl Fn(KeyMeta) -> bool,
-    ) -> Option<bool> {
-        self.reader().all(KeyRange::new(key, range_end), holds)
+        Some(KeyMeta {
+            create_revision: Revision(head.create),
+            mod_revision: Revision(head.main),
+            version: head.version,
+        })
     }
 
     /// The newest key-value, own writes included. An unreadable record counts as missing, and
@@ -187,6 +181,21 @@ impl<'a> WriteTxn<'a> {
     /// latter is also returned by [`Mvcc::read_failure`].
     pub fn range(&self, req: &RangeRequest) -> Result<RangeResult, MvccError> {
         self.reader().range(req)
+    }
+
+    /// Like [`View::all_hold`](crate::View::all_hold), own writes included. Records are read if `whole`.
+    ///
+    /// # Errors
+    /// If a record cannot be read, which [`Mvcc::read_failure`] returns, too.
+    pub fn all_hold(
+        &self,
+        key: &[u8],
+        range_end: &[u8],
+        whole: bool,
+        holds: impl Fn(&KeyValue) -> bool,
+    ) -> Result<Option<bool>, MvccError> {
+        self.reader()
+            .all_hold(KeyRange::new(key, range_end), whole, holds)
     }
 
     /// The live keys of a range in order, own writes included. An empty `range_end` means one key,
@@ -232,12 +241,22 @@ struct TrackedStore<'a> {
     read_error: &'a OnceCell<ReadError>,
 }
 
-impl Records for TrackedStore<'_> {
-    fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError> {
-        self.store.get(rev).inspect_err(|error| {
+impl TrackedStore<'_> {
+    fn track<T>(&self, read: Result<T, ReadError>) -> Result<T, ReadError> {
+        read.inspect_err(|error| {
             // Only the first error is kept.
             let _ = self.read_error.set(error.clone());
         })
+    }
+}
+
+impl Records for TrackedStore<'_> {
+    fn get(&self, rev: Rev) -> Result<Option<Bytes>, ReadError> {
+        self.track(self.store.get(rev))
+    }
+
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        self.track(self.store.get_many(revs))
     }
 
     fn len(&self, rev: Rev) -> Option<usize> {

@@ -3,12 +3,13 @@
 use crate::hash::{self, CompactionHashes, HashJob, Visibility};
 use crate::index::{KeyRange, SharedTree};
 use crate::range::Reader;
-use crate::{KeyMeta, KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
+use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use tenet_base::crc::{self, Combiner};
 use tenet_base::{Index, Revision, Term};
 use tenet_proto::etcdserverpb::RangeRequest;
+use tenet_proto::mvccpb::KeyValue;
 use tenet_store::{CachedView, ReadMode, Records};
 
 /// Gives readers the newest published [`View`]. Cheap to clone.
@@ -104,16 +105,27 @@ impl View {
         }
     }
 
-    /// Whether `holds` is true of each live key of a range; `None` if there is none. Reads no record, and
-    /// ends at the first key of which it is false.
-    pub fn all_keys(
+    /// Whether `holds` is true of each live key of a range; `None` if there is none. Records are read in
+    /// pieces until one decides. Without a `mode` none is: `holds` sees only revisions and versions.
+    ///
+    /// # Errors
+    /// If a record cannot be read in that mode.
+    pub fn all_hold(
         &self,
         key: &[u8],
         range_end: &[u8],
-        holds: impl Fn(KeyMeta) -> bool,
-    ) -> Option<bool> {
-        self.reader(&self.store)
-            .all(KeyRange::new(key, range_end), holds)
+        mode: Option<ReadMode>,
+        holds: impl Fn(&KeyValue) -> bool,
+    ) -> Result<Option<bool>, MvccError> {
+        let (range, whole) = (KeyRange::new(key, range_end), mode.is_some());
+        match mode {
+            Some(ReadMode::Blocking) | None => {
+                self.reader(&self.store).all_hold(range, whole, holds)
+            }
+            Some(ReadMode::Cached) => self
+                .reader(CachedView(&self.store))
+                .all_hold(range, whole, holds),
+        }
     }
 
     /// The hash of what is visible at `revision` (0 means the current one), by etcd's rules: if the

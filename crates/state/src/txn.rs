@@ -9,7 +9,7 @@ use crate::read::ReadFailure;
 use bytes::Bytes;
 use std::cmp::Ordering;
 use tenet_base::LeaseId;
-use tenet_mvcc::{KeyMeta, MvccError, RangeResult, View, WriteTxn};
+use tenet_mvcc::{MvccError, RangeResult, View, WriteTxn};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -76,10 +76,8 @@ pub(crate) trait Reader {
     fn revision(&self) -> i64;
     /// The newest key-value, with value and lease only if `whole`.
     fn newest(&self, key: &Bytes, whole: bool) -> Result<Option<KeyValue>, MvccError>;
-    /// Whether a compare that needs no record holds for each key of its range; `None` if there is none.
-    fn holds_in_index(&self, compare: &Compare) -> Option<bool>;
-    /// A range.
-    fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError>;
+    /// Whether a compare holds for each key of its range; `None` if there is none.
+    fn holds_for_range(&self, compare: &Compare) -> Result<Option<bool>, MvccError>;
 }
 
 impl Reader for WriteTxn<'_> {
@@ -91,17 +89,22 @@ impl Reader for WriteTxn<'_> {
         if whole {
             return Ok(self.get(key));
         }
-        Ok(self.head(key).map(without_record))
+        Ok(self.head(key).map(|meta| KeyValue {
+            create_revision: meta.create_revision.get(),
+            mod_revision: meta.mod_revision.get(),
+            version: meta.version,
+            ..KeyValue::default()
+        }))
     }
 
-    fn holds_in_index(&self, compare: &Compare) -> Option<bool> {
-        self.all_keys(&compare.key, &compare.range_end, |meta| {
-            holds_for(compare, &without_record(meta))
-        })
-    }
-
-    fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
-        WriteTxn::range(self, request)
+    fn holds_for_range(&self, compare: &Compare) -> Result<Option<bool>, MvccError> {
+        let holds = |kv: &KeyValue| holds_for(compare, kv);
+        self.all_hold(
+            &compare.key,
+            &compare.range_end,
+            needs_record(compare),
+            holds,
+        )
     }
 }
 
@@ -122,26 +125,20 @@ impl Reader for ViewReader<'_> {
         Ok(self.range(&request)?.kvs.pop())
     }
 
-    fn holds_in_index(&self, compare: &Compare) -> Option<bool> {
-        self.0.all_keys(&compare.key, &compare.range_end, |meta| {
-            holds_for(compare, &without_record(meta))
-        })
+    fn holds_for_range(&self, compare: &Compare) -> Result<Option<bool>, MvccError> {
+        let mode = needs_record(compare).then_some(self.1);
+        let holds = |kv: &KeyValue| holds_for(compare, kv);
+        self.0
+            .all_hold(&compare.key, &compare.range_end, mode, holds)
     }
+}
 
+impl ViewReader<'_> {
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
         match self.1 {
             ReadMode::Blocking => self.0.range(request),
             ReadMode::Cached => self.0.range_cached(request),
         }
-    }
-}
-
-fn without_record(meta: KeyMeta) -> KeyValue {
-    KeyValue {
-        create_revision: meta.create_revision.get(),
-        mod_revision: meta.mod_revision.get(),
-        version: meta.version,
-        ..KeyValue::default()
     }
 }
 
@@ -211,30 +208,16 @@ impl<'a> Path<'a> {
 
 /// Whether a compare holds for its key, or for every key of its range.
 fn holds(state: &impl Reader, compare: &Compare) -> Result<bool, MvccError> {
-    let whole = needs_record(compare);
-    if compare.range_end.is_empty() {
-        let kv = state.newest(&compare.key, whole)?;
-        return Ok(holds_for_all(compare, kv.as_slice()));
-    }
-    if !whole {
-        let holds = state.holds_in_index(compare);
-        return Ok(holds.unwrap_or_else(|| holds_for_all(compare, &[])));
-    }
-    let request = RangeRequest {
-        key: compare.key.clone(),
-        range_end: compare.range_end.clone(),
-        ..RangeRequest::default()
+    let found = if compare.range_end.is_empty() {
+        let kv = state.newest(&compare.key, needs_record(compare))?;
+        kv.as_ref().map(|kv| holds_for(compare, kv))
+    } else {
+        state.holds_for_range(compare)?
     };
-    Ok(holds_for_all(compare, &state.range(&request)?.kvs))
-}
-
-fn holds_for_all(compare: &Compare, kvs: &[KeyValue]) -> bool {
-    if kvs.is_empty() {
-        // A missing key has no value, not an empty one; all its other fields count as zero.
-        return compare.target != CompareTarget::Value as i32
-            && holds_for(compare, &KeyValue::default());
-    }
-    kvs.iter().all(|kv| holds_for(compare, kv))
+    // A missing key has no value, not an empty one; all its other fields count as zero.
+    Ok(found.unwrap_or_else(|| {
+        compare.target != CompareTarget::Value as i32 && holds_for(compare, &KeyValue::default())
+    }))
 }
 
 /// Compares one key-value. A constant of another type than the target counts as zero or empty, an

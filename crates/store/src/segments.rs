@@ -137,6 +137,14 @@ impl Records for Store {
         self.list.get(rev)
     }
 
+    fn get_many(&self, revs: &[Rev]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        let mut all = self.list.get_many(revs)?;
+        for (data, rev) in all.iter_mut().zip(revs).filter(|(data, _)| data.is_none()) {
+            *data = self.pending.get(*rev).map(Bytes::copy_from_slice);
+        }
+        Ok(all)
+    }
+
     fn len(&self, rev: Rev) -> Option<usize> {
         let pending = self.pending.get(rev).map(<[u8]>::len);
         pending.or_else(|| self.list.len(rev))
