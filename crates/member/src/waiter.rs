@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tenet_base::{Index, MemberId};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, Member};
-use tenet_state::{Export, HashJob, Response};
+use tenet_state::{Export, ExportJob, HashJob, Response};
 use tenet_store::ReadMode;
 
 /// The result of a request to an actor.
@@ -50,6 +50,11 @@ pub trait Waiter: Send + Sized {
     /// Delivers the results of a publication, now or soon on another thread. The applier waits meanwhile.
     fn complete_all(completions: Completions<Self>) {
         completions.deliver(Self::complete);
+    }
+
+    /// Runs `job` and delivers its export, now or soon on another thread. The applier waits meanwhile.
+    fn complete_export(self, job: ExportJob) {
+        self.complete(Ok(Outcome::Export(Box::new(job.run()))));
     }
 }
 

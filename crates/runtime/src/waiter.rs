@@ -1,7 +1,6 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
 use crate::hand_over::hand_over;
-use crate::node::read_error;
 use crate::reads::ColdReads;
 use crate::steps::{self, Steps};
 use std::sync::Arc;
@@ -9,8 +8,8 @@ use std::time::Instant;
 use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
 use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
-use tenet_state::Response;
-use tenet_store::ReadMode;
+use tenet_state::{ExportJob, Response};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
@@ -64,29 +63,13 @@ impl Answered {
         steps::note(steps);
         let read = match (result, unread) {
             (Ok(Outcome::Applied(response)), Some(unread)) => {
-                Box::pin(read_values(response, unread, cold_reads))
+                let read = move |response: &mut Response, mode| unread.read_into(response, mode);
+                Box::pin(cold_reads.read_for(response, read))
             }
             (result, _) => return result,
         };
         read.await.map(Outcome::Applied)
     }
-}
-
-/// Completes a response: on this task if its values are in memory, else on a thread that may block.
-async fn read_values(
-    mut response: Response,
-    unread: Arc<UnreadValues>,
-    cold_reads: &ColdReads,
-) -> Result<Response, ApiError> {
-    let is_whole = unread.read_into(&mut response, ReadMode::Cached);
-    if is_whole.map_err(read_error)? {
-        return Ok(response);
-    }
-    let read = move || {
-        let read = unread.read_into(&mut response, ReadMode::Blocking);
-        read.map(|_| response).map_err(read_error)
-    };
-    cold_reads.run(read).await?
 }
 
 impl Waiter for TaskWaiter {
@@ -105,6 +88,14 @@ impl Waiter for TaskWaiter {
         match entries >= HANDED_OVER_ENTRIES_MIN {
             true => hand_over(&HANDED_OVER, deliver),
             false => deliver(),
+        }
+    }
+
+    fn complete_export(self, job: ExportJob) {
+        let deliver = move || self.complete(Ok(Outcome::Export(Box::new(job.run()))));
+        match Handle::try_current() {
+            Ok(workers) => drop(workers.spawn_blocking(deliver)),
+            Err(_) => deliver(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Writes: checked and encoded on the calling task, then proposed and awaited.
 
-use crate::node::{Node, read_error};
+use crate::node::Node;
 use crate::waiter::TaskWaiter;
 use bytes::Bytes;
 use tenet_base::counters::Counter;
@@ -9,7 +9,6 @@ use tenet_proto::etcdserverpb::{AlarmRequest, AlarmType, InternalRaftRequest, al
 use tenet_proto::nested::first_key;
 use tenet_proto::{ApiError, Code};
 use tenet_state::{Response, needs_records};
-use tenet_store::ReadMode;
 
 /// How often a write is proposed again because users or roles have changed meanwhile.
 const REVISION_RETRIES_MAX: usize = 10;
@@ -127,19 +126,9 @@ impl Node {
     /// Checks that every value that a write depends on can be read. A read that has to wait for the
     /// medium waits here, so that the applier does not.
     async fn read_needed(&self, write: Prepared) -> Result<Prepared, ApiError> {
-        let frontend = self.frontend();
-        if frontend
-            .read_needed(&write, ReadMode::Cached)
-            .map_err(read_error)?
-        {
-            return Ok(write);
-        }
         let node = self.clone();
-        let read = move || {
-            let read = node.frontend().read_needed(&write, ReadMode::Blocking);
-            read.map(|_| write)
-        };
-        self.cold_reads().run(read).await?.map_err(read_error)
+        let read = move |write: &mut Prepared, mode| node.frontend().read_needed(write, mode);
+        self.cold_reads().read_for(write, read).await
     }
 
     /// Proposes the NOSPACE alarm for the whole cluster. The result is not awaited.

@@ -11,6 +11,7 @@
 //! tables are written whole with each cut, which is cheap enough because a cut is made only after
 //! the log has grown by twice their size.
 
+use crate::later_entries::LaterEntries;
 use crate::state::{Config, State};
 use crate::tables::{APPLIED, Bucket, TERM, Tables, compaction_entries};
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
@@ -66,19 +67,26 @@ pub enum RecoverError {
 /// Computes the hash over the whole state; belongs on a thread that may be busy for long.
 #[derive(Debug)]
 pub struct HashJob {
-    before_keys: u32,
+    before_keys: Vec<(Bucket, LaterEntries)>,
     keys: Arc<View>,
-    after_keys: u32,
-    after_keys_len: usize,
+    after_keys: Vec<(Bucket, LaterEntries)>,
 }
 
 impl HashJob {
     /// Reads all keys and returns the hash.
     #[must_use]
     pub fn run(&self) -> u32 {
-        let crc = self.keys.hash_all(self.before_keys);
-        crc::combine(crc, self.after_keys, self.after_keys_len)
+        let crc = self.before_keys.iter().fold(0, hash_bucket);
+        let crc = self.keys.hash_all(crc);
+        self.after_keys.iter().fold(crc, hash_bucket)
     }
+}
+
+fn hash_bucket(crc: u32, (bucket, entries): &(Bucket, LaterEntries)) -> u32 {
+    let named = crc::extend(crc, bucket.name().as_bytes());
+    entries.clone().encode().fold(named, |crc, (key, value)| {
+        crc::extend(crc::extend(crc, &key), &value)
+    })
 }
 
 impl State {
@@ -183,32 +191,24 @@ impl State {
     /// without the entries that differ between members by nature.
     pub fn hash_job(&mut self) -> HashJob {
         self.publish();
-        let hashed = |buckets: &[Bucket]| {
-            let bytes: Vec<u8> = buckets.iter().flat_map(|b| self.hashed_bytes(*b)).collect();
-            (crc::crc32c(&bytes), bytes.len())
-        };
-        let (before_keys, _) = hashed(&Bucket::BEFORE_KEYS);
-        let (after_keys, after_keys_len) = hashed(&Bucket::AFTER_KEYS);
+        let hashed = |bucket| (bucket, self.hashed_entries(bucket));
         HashJob {
-            before_keys,
+            before_keys: Bucket::BEFORE_KEYS.map(hashed).into(),
             keys: self.mvcc.views().load(),
-            after_keys,
-            after_keys_len,
+            after_keys: Bucket::AFTER_KEYS.map(hashed).into(),
         }
     }
 
-    fn hashed_bytes(&self, bucket: Bucket) -> Vec<u8> {
-        let mut bytes = bucket.name().as_bytes().to_vec();
-        let mut entries = self.tables.entries(bucket);
-        if bucket == Bucket::Meta {
-            entries.retain(|(key, _)| key != APPLIED && key != TERM);
-            entries.extend(compaction_entries(self.mvcc.compact_revision()));
+    fn hashed_entries(&self, bucket: Bucket) -> LaterEntries {
+        let entries = self.tables.entries(bucket);
+        if bucket != Bucket::Meta {
+            return entries;
         }
-        for (key, value) in entries {
-            bytes.extend(key);
-            bytes.extend(value);
-        }
-        bytes
+        let equal = entries
+            .encode()
+            .filter(|(key, _)| key != APPLIED && key != TERM);
+        let compaction = compaction_entries(self.mvcc.compact_revision());
+        LaterEntries::Encoded(equal.chain(compaction).collect())
     }
 }
 
@@ -218,7 +218,7 @@ fn chunks(tables: &Tables) -> impl Iterator<Item = Bytes> + use<> {
         .into_iter()
         .chain(Bucket::AFTER_KEYS)
         .chain([Bucket::LeasedKeys]);
-    let buckets = Vec::from_iter(all.map(|bucket| (bucket, tables.later_entries(bucket))));
+    let buckets = Vec::from_iter(all.map(|bucket| (bucket, tables.entries(bucket).encode())));
     let mut entries = buckets
         .into_iter()
         .flat_map(|(bucket, entries)| entries.map(move |entry| (bucket, entry)));

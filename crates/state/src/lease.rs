@@ -4,15 +4,13 @@
 //! equals the lease in its newest record, as long as that lease exists. There is no clock here: the
 //! lessor decides when a lease expires and proposes its revocation.
 
+use crate::later_entries::LaterEntries;
 use crate::shared_map::SharedMap;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use tenet_base::key_head::head;
 use tenet_base::{LeaseId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseCheckpointRequest, LeaseGrantRequest};
-use tenet_proto::leasepb;
-use tenet_proto::prost::Message as _;
 
 /// One lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,8 +28,8 @@ pub struct Lease {
 pub(crate) struct Leases {
     min_ttl_s: i64,
     by_id: BTreeMap<LeaseId, Lease>,
-    /// The granted and the remaining time of each lease again, by the bytes of its id. A flush takes
-    /// a copy of this map and the next, so that the applier need not encode them.
+    /// The granted and the remaining time of each lease again, by the bytes of its id. This map and
+    /// the next are copied for [`LaterEntries`].
     times_s: SharedMap<(i64, i64)>,
     by_key: SharedMap<LeaseId>,
 }
@@ -173,24 +171,14 @@ impl Leases {
         self.by_id.len()
     }
 
-    /// The entries of etcd's bucket of leases as they are now, in key order. Each is encoded when it
-    /// is taken.
-    pub(crate) fn lease_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
-        let times_s = self.times_s.clone().into_entries();
-        times_s.map(|(id, (ttl, remaining_ttl))| {
-            let record = leasepb::Lease {
-                id: head(&id) as i64,
-                ttl,
-                remaining_ttl,
-            };
-            (id, record.encode_to_vec())
-        })
+    /// The entries of etcd's bucket of leases.
+    pub(crate) fn lease_entries(&self) -> LaterEntries {
+        LaterEntries::Leases(self.times_s.clone())
     }
 
-    /// The same for the attached keys, each with the id of its lease.
-    pub(crate) fn key_entries(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + use<> {
-        let keys = self.by_key.clone().into_entries();
-        keys.map(|(key, id)| (key, id.get().to_be_bytes().to_vec()))
+    /// The attached keys, each with the id of its lease.
+    pub(crate) fn key_entries(&self) -> LaterEntries {
+        LaterEntries::LeasedKeys(self.by_key.clone())
     }
 }
 
@@ -256,7 +244,13 @@ mod tests {
         leases.detach_range(&"b".into(), &"e".into());
         let left = [1, 2, 3].map(|id| keys(&leases, id).concat());
         assert_eq!(left, [&b"a"[..], b"", b"f"]);
-        assert!(leases.key_entries().map(|(key, _)| key).eq([b"a", b"f"]));
+        assert!(
+            leases
+                .key_entries()
+                .encode()
+                .map(|(key, _)| key)
+                .eq([b"a", b"f"])
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@
 
 use crate::alarm::Alarms;
 use crate::auth::Auth;
+use crate::later_entries::{Entry, LaterEntries};
 use crate::lease::Leases;
 use crate::members::{Member, Members, json};
 use crate::{Config, Version};
@@ -110,9 +111,7 @@ pub(crate) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 const REMOVED: &[u8] = b"removed";
 
 /// The entries of one bucket, in key order.
-pub(crate) type Entries = Vec<(Vec<u8>, Vec<u8>)>;
-/// The same, made one by one.
-pub(crate) type LaterEntries = Box<dyn Iterator<Item = (Vec<u8>, Vec<u8>)> + Send>;
+pub(crate) type Entries = Vec<Entry>;
 
 /// The entries of etcd's bucket `meta` about a finished compaction.
 pub(crate) fn compaction_entries(compacted: Option<Revision>) -> Entries {
@@ -140,26 +139,9 @@ impl Tables {
         }
     }
 
-    /// The entries of one bucket.
-    pub(crate) fn entries(&self, bucket: Bucket) -> Entries {
-        let mut entries = self.unordered_entries(bucket);
-        // Member ids are text, so their bytes sort differently.
-        entries.sort_unstable();
-        entries
-    }
-
-    /// The entries of one bucket as they are now, for another thread. That encodes the leases and
-    /// their keys, of which there may be millions.
-    pub(crate) fn later_entries(&self, bucket: Bucket) -> LaterEntries {
-        match bucket {
-            Bucket::Lease => Box::new(self.leases.lease_entries()),
-            Bucket::LeasedKeys => Box::new(self.leases.key_entries()),
-            _ => Box::new(self.entries(bucket).into_iter()),
-        }
-    }
-
-    fn unordered_entries(&self, bucket: Bucket) -> Entries {
-        match bucket {
+    /// The entries of one bucket as they are now.
+    pub(crate) fn entries(&self, bucket: Bucket) -> LaterEntries {
+        let mut entries: Entries = match bucket {
             Bucket::Alarm => {
                 let alarms = self.alarms.all();
                 alarms
@@ -176,7 +158,7 @@ impl Tables {
             Bucket::AuthRoles => messages(self.auth.roles()),
             Bucket::AuthUsers => messages(self.auth.users()),
             Bucket::Cluster => self.cluster_entries(),
-            Bucket::Lease => self.leases.lease_entries().collect(),
+            Bucket::Lease => return self.leases.lease_entries(),
             Bucket::Members => {
                 let entry = |member: &Member| (member.id.to_string().into(), member.to_json());
                 self.members.iter().map(entry).collect()
@@ -193,8 +175,11 @@ impl Tables {
                     json(&ConfStateJson::from(&self.conf_state)),
                 ),
             ],
-            Bucket::LeasedKeys => self.leases.key_entries().collect(),
-        }
+            Bucket::LeasedKeys => return self.leases.key_entries(),
+        };
+        // Member ids are text, so their bytes sort differently.
+        entries.sort_unstable();
+        LaterEntries::Encoded(entries)
     }
 
     fn cluster_entries(&self) -> Entries {

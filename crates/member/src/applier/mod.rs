@@ -236,8 +236,7 @@ impl<W: Waiter> Applier<W> {
             return;
         }
         for waiter in self.exports.drain(..) {
-            let export = Box::new(self.state.export());
-            waiter.complete(Ok(Outcome::Export(export)));
+            waiter.complete_export(self.state.export_job());
         }
     }
 

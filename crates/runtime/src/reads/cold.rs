@@ -1,7 +1,10 @@
 //! Runs reads that may wait for the medium on blocking threads, a limited number at a time.
 
+use crate::node::read_error;
 use std::sync::Arc;
 use tenet_proto::ApiError;
+use tenet_state::ReadFailure;
+use tenet_store::ReadMode;
 use tokio::sync::Semaphore;
 
 /// The permits for cold reads, given out in order of arrival.
@@ -34,6 +37,24 @@ impl ColdReads {
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
             Err(_) => Err(ApiError::Stopped),
         }
+    }
+
+    /// Reads the values for `item`: on this task if they are in memory, else on a blocking thread. `read`
+    /// returns false if its mode does not allow waiting for them.
+    pub(crate) async fn read_for<T: Send + 'static>(
+        &self,
+        mut item: T,
+        read: impl Fn(&mut T, ReadMode) -> Result<bool, ReadFailure> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        if read(&mut item, ReadMode::Cached).map_err(read_error)? {
+            return Ok(item);
+        }
+        let work = move || {
+            read(&mut item, ReadMode::Blocking)
+                .map(|_| item)
+                .map_err(read_error)
+        };
+        self.run(work).await?
     }
 }
 

@@ -282,7 +282,7 @@ fn every_table_is_etcds_byte_for_byte() {
         let entries = replay.state.tables.entries(bucket);
         found.extend(
             entries
-                .into_iter()
+                .encode()
                 .map(|(key, value)| (bucket.name().to_owned(), key, value)),
         );
     }

@@ -761,3 +761,15 @@ fn a_flush_writes_the_leases_of_its_beginning() {
     assert!(m.0.tables_bytes() > 100_000);
     assert_eq!(restored.tables_bytes(), m.0.tables_bytes());
 }
+
+#[test]
+fn an_export_and_a_hash_have_the_leases_of_their_beginning() {
+    let mut m = Machine::new();
+    m.grant(1).unwrap();
+    let (expected, export, hash) = (m.0.hash_job().run(), m.0.export_job(), m.0.hash_job());
+    m.grant(2).unwrap();
+    assert_ne!(m.0.hash_job().run(), expected);
+    assert_eq!(hash.run(), expected);
+    let leases = &export.run().after_keys[0];
+    assert_eq!((leases.name, leases.entries.len()), ("lease", 1));
+}

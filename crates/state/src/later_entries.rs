@@ -1,0 +1,44 @@
+//! The entries of a small table as they were at one moment, for a flush, a snapshot or a hash.
+//!
+//! There may be millions of leases and attached keys. The applier only takes a copy that shares its
+//! memory, and another thread encodes them.
+
+use crate::shared_map::SharedMap;
+use tenet_base::LeaseId;
+use tenet_base::key_head::head;
+use tenet_proto::leasepb;
+use tenet_proto::prost::Message as _;
+
+/// A key of a bucket with its value.
+pub(crate) type Entry = (Vec<u8>, Vec<u8>);
+
+#[derive(Clone, Debug)]
+pub(crate) enum LaterEntries {
+    Encoded(Vec<Entry>),
+    /// The granted and the remaining time in seconds, by the bytes of the id.
+    Leases(SharedMap<(i64, i64)>),
+    LeasedKeys(SharedMap<LeaseId>),
+}
+
+impl LaterEntries {
+    /// The entries in key order. Each is encoded when it is taken.
+    pub(crate) fn encode(self) -> Box<dyn Iterator<Item = Entry> + Send> {
+        match self {
+            LaterEntries::Encoded(entries) => Box::new(entries.into_iter()),
+            LaterEntries::Leases(times_s) => Box::new(times_s.into_entries().map(lease_entry)),
+            LaterEntries::LeasedKeys(ids) => {
+                let ids = ids.into_entries();
+                Box::new(ids.map(|(key, id)| (key, id.get().to_be_bytes().to_vec())))
+            }
+        }
+    }
+}
+
+fn lease_entry((id, (ttl, remaining_ttl)): (Vec<u8>, (i64, i64))) -> Entry {
+    let record = leasepb::Lease {
+        id: head(&id) as i64,
+        ttl,
+        remaining_ttl,
+    };
+    (id, record.encode_to_vec())
+}
