@@ -190,6 +190,9 @@ pub const WATCH_BACKLOG_REVISIONS_MAX: i64 = 16_384;
 pub const WATCH_BACKLOG_PLACES_MAX: usize = 32;
 /// Changes that a watch examines in one step while it catches up.
 pub const WATCH_STEP_CHANGES: usize = 10_000;
+/// Watchers that a stream removes or notifies before the applier may route changes again. A stream with more
+/// is closed on a thread that may be busy for long.
+pub const WATCH_STEP_WATCHERS: usize = 256;
 /// Steps of watches that catch up which are kept for other watches of the same keys.
 pub const WATCH_KEPT_STEPS_MAX: usize = 32;
 /// Bytes of the events of such a step. Only a large revision makes one larger, and then it is not kept.

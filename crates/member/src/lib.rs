@@ -49,6 +49,7 @@ mod proposal;
 mod reads;
 mod reconfigure;
 mod restored;
+mod slab;
 mod snapshot;
 mod space;
 pub mod to_etcd;

@@ -10,7 +10,7 @@
 
 use bytes::Bytes;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 
 /// The keys that a watch covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,46 +53,63 @@ impl<T> Default for InterestIndex<T> {
 impl<T: Copy + PartialEq> InterestIndex<T> {
     /// Adds an interest.
     pub fn add(&mut self, interest: &Interest, value: T) {
-        match interest {
-            Interest::Key(key) => self.keys.entry(key.clone()).or_default().push(value),
-            Interest::Range(start, end) => {
-                let at = Span {
-                    start: start.clone(),
-                    end: End(end.clone()),
-                };
-                self.ranges = Some(insert(self.ranges.take(), at, value));
-            }
-        }
+        self.push(interest, value);
     }
 
-    /// Removes an interest.
+    /// The same. Returns its position among the equal interests.
+    pub fn push(&mut self, interest: &Interest, value: T) -> usize {
+        self.change(interest, |values| {
+            values.push(value);
+            values.len() - 1
+        })
+    }
+
+    /// Removes an interest, after a search among the equal ones.
     ///
     /// # Panics
     /// If it was not added: its watch would then miss events, or get them for ever.
     pub fn remove(&mut self, interest: &Interest, value: T) {
-        let found = match interest {
+        let position = self.change(interest, |values| {
+            values.iter().position(|there| *there == value)
+        });
+        self.swap_remove(interest, value, position.unwrap_or(usize::MAX));
+    }
+
+    /// Removes an interest without that search. Returns the value that has taken its position.
+    ///
+    /// # Panics
+    /// If it is not at this position.
+    pub fn swap_remove(&mut self, interest: &Interest, value: T, position: usize) -> Option<T> {
+        self.change(interest, |values| {
+            assert!(
+                values.get(position) == Some(&value),
+                "an interest in {interest:?} was removed, but does not exist"
+            );
+            values.swap_remove(position);
+            values.get(position).copied()
+        })
+    }
+
+    /// Lets `edit` change the values of an interest, of which there may be none before or after.
+    fn change<R>(&mut self, interest: &Interest, edit: impl FnOnce(&mut Vec<T>) -> R) -> R {
+        let result;
+        match interest {
             Interest::Key(key) => {
-                let mut values = self.keys.remove(key).unwrap_or_default();
-                let found = take(&mut values, value);
-                if !values.is_empty() {
-                    self.keys.insert(key.clone(), values);
+                let mut values = match self.keys.entry(key.clone()) {
+                    Entry::Occupied(values) => values,
+                    Entry::Vacant(none) => none.insert_entry(Vec::new()),
+                };
+                result = edit(values.get_mut());
+                if values.get().is_empty() {
+                    values.remove();
                 }
-                found
             }
             Interest::Range(start, end) => {
-                let at = Span {
-                    start: start.clone(),
-                    end: End(end.clone()),
-                };
-                let (ranges, found) = remove(self.ranges.take(), &at, value);
-                self.ranges = ranges;
-                found
+                let (start, end) = (start.clone(), End(end.clone()));
+                (self.ranges, result) = change(self.ranges.take(), &Span { start, end }, edit);
             }
-        };
-        assert!(
-            found,
-            "an interest in {interest:?} was removed, but does not exist"
-        );
+        }
+        result
     }
 
     /// Calls `see` with the value of every interest that covers `key`.
@@ -107,12 +124,6 @@ impl<T: Copy + PartialEq> InterestIndex<T> {
         }
         each(&self.ranges, key, &mut see);
     }
-}
-
-/// Removes one value. Returns whether it was there.
-fn take<T: PartialEq>(values: &mut Vec<T>, value: T) -> bool {
-    let at = values.iter().position(|there| *there == value);
-    at.map(|at| values.swap_remove(at)).is_some()
 }
 
 /// The exclusive end of a range; `None` is after every key.
@@ -228,45 +239,30 @@ fn balance<T>(mut node: Box<Node<T>>) -> Box<Node<T>> {
     }
 }
 
-fn insert<T>(link: Link<T>, span: Span, value: T) -> Box<Node<T>> {
-    let Some(mut node) = link else {
-        return Box::new(Node {
+/// [`InterestIndex::change`] for a range. Returns the new tree.
+fn change<T, R>(link: Link<T>, span: &Span, edit: impl FnOnce(&mut Vec<T>) -> R) -> (Link<T>, R) {
+    let mut node = link.unwrap_or_else(|| {
+        Box::new(Node {
             reach: span.end.clone(),
-            span,
-            values: vec![value],
+            span: span.clone(),
+            values: Vec::new(),
             height: 1,
             left: None,
             right: None,
-        });
-    };
+        })
+    });
+    let result;
     match span.cmp(&node.span) {
-        Ordering::Less => node.left = Some(insert(node.left.take(), span, value)),
-        Ordering::Greater => node.right = Some(insert(node.right.take(), span, value)),
+        Ordering::Less => (node.left, result) = change(node.left.take(), span, edit),
+        Ordering::Greater => (node.right, result) = change(node.right.take(), span, edit),
         Ordering::Equal => {
-            node.values.push(value);
-            return node;
-        }
-    }
-    balance(node)
-}
-
-/// Returns the tree without the value, and whether the value was there.
-fn remove<T: PartialEq>(link: Link<T>, span: &Span, value: T) -> (Link<T>, bool) {
-    let Some(mut node) = link else {
-        return (None, false);
-    };
-    let found;
-    match span.cmp(&node.span) {
-        Ordering::Less => (node.left, found) = remove(node.left.take(), span, value),
-        Ordering::Greater => (node.right, found) = remove(node.right.take(), span, value),
-        Ordering::Equal => {
-            found = take(&mut node.values, value);
+            result = edit(&mut node.values);
             if node.values.is_empty() {
-                return (join(node.left.take(), node.right.take()), found);
+                return (join(node.left.take(), node.right.take()), result);
             }
         }
     }
-    (Some(balance(node)), found)
+    (Some(balance(node)), result)
 }
 
 /// Joins two trees whose heights differ by at most one; everything in the first is before the

@@ -14,6 +14,14 @@ pub(crate) fn hand_over(permits: &'static Semaphore, work: impl FnOnce() + Send 
     });
 }
 
+/// Gives `work` that would keep a worker from its connections to a blocking thread.
+pub(crate) fn hand_over_long(work: impl FnOnce() + Send + 'static) {
+    match Handle::try_current() {
+        Ok(runtime) => drop(runtime.spawn_blocking(work)),
+        Err(_) => work(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

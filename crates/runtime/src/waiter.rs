@@ -1,6 +1,6 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
-use crate::hand_over::hand_over;
+use crate::hand_over::{hand_over, hand_over_long};
 use crate::reads::ColdReads;
 use crate::steps::{self, Steps};
 use std::sync::Arc;
@@ -9,7 +9,6 @@ use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
 use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
 use tenet_state::{ExportJob, Response};
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
@@ -92,11 +91,7 @@ impl Waiter for TaskWaiter {
     }
 
     fn complete_export(self, job: ExportJob) {
-        let deliver = move || self.complete(Ok(Outcome::Export(Box::new(job.run()))));
-        match Handle::try_current() {
-            Ok(workers) => drop(workers.spawn_blocking(deliver)),
-            Err(_) => deliver(),
-        }
+        hand_over_long(move || self.complete(Ok(Outcome::Export(Box::new(job.run())))));
     }
 }
 

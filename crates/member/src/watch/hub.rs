@@ -3,11 +3,11 @@
 use super::inbox::{Inbox, Item, Routed, Tail, WatchRef};
 use super::places::Changes;
 use super::session::WatchSession;
-use super::slab::Slab;
 use super::source::{LastSource, Source};
 use super::steps::Steps;
 use crate::identity::Identity;
 use crate::progress::Progress;
+use crate::slab::Slab;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -172,6 +172,8 @@ pub(super) struct Watcher {
     pub(super) session: u32,
     pub(super) inbox: Arc<Inbox>,
     pub(super) interest: Interest,
+    /// Its position among the watchers with this interest.
+    position: usize,
     pub(super) filter: Filter,
     /// Whether it gets periodic progress notifications.
     pub(super) notify: bool,
@@ -198,6 +200,7 @@ impl Watcher {
             session,
             inbox,
             interest: of.interest.clone(),
+            position: 0,
             filter: of.filter,
             notify: of.notify,
             min_revision: 0,
@@ -265,6 +268,8 @@ pub(super) struct Session {
     notify: usize,
     /// When the next progress notifications are due.
     notify_due_ms: u64,
+    /// When its inbox may first count as unread. Looking into each at every tick would keep the applier busy.
+    unread_due_ms: u64,
 }
 
 /// The watchers and sessions of a member.
@@ -306,6 +311,7 @@ impl Hub {
             watches: 0,
             notify: 0,
             notify_due_ms: 0,
+            unread_due_ms: 0,
         })
     }
 
@@ -345,14 +351,17 @@ impl Hub {
         }
         let interest = watcher.interest.clone();
         let slot = self.watchers.insert(watcher);
-        self.index.add(&interest, slot);
+        self.watchers.get_mut(slot).position = self.index.push(&interest, slot);
         slot
     }
 
     pub(super) fn leave(&mut self, slot: u32) {
         let watcher = self.watchers.remove(slot);
         self.lagging -= u64::from(watcher.lagging);
-        self.index.remove(&watcher.interest, slot);
+        let position = watcher.position;
+        if let Some(moved) = self.index.swap_remove(&watcher.interest, slot, position) {
+            self.watchers.get_mut(moved).position = position;
+        }
         let session = self.sessions.get_mut(watcher.session);
         session.watches -= 1;
         session.notify -= usize::from(watcher.notify);
@@ -522,15 +531,15 @@ impl Hub {
 
     fn tick(&mut self, now_ms: u64, interval_ms: u64, wakes: &mut Vec<Waker>) {
         self.now_ms = now_ms;
-        let unread_since = now_ms.checked_sub(limits::WATCH_UNREAD_MS);
         let mut taken = Vec::new();
         for session in self.sessions.iter_mut() {
             if session.notify > 0 && session.notify_due_ms <= now_ms {
                 session.notify_due_ms = now_ms + spread(&mut self.rng, interval_ms);
                 session.inbox.push(Item::NotifyDue, self.now_ms, wakes);
             }
-            let items = unread_since.and_then(|since| session.inbox.take_back(since));
-            taken.extend(items.into_iter().flatten());
+            if session.unread_due_ms <= now_ms {
+                session.unread_due_ms = session.inbox.take_unread(now_ms, &mut taken);
+            }
         }
         if !taken.is_empty() {
             self.set_back(taken, wakes);

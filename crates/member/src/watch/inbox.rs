@@ -223,19 +223,23 @@ impl Inbox {
         self.0.lock().revisions
     }
 
-    /// Takes all items, if there are changes and none was taken since `since_ms`. A change of
-    /// rights stays: it also guards the changes that are yet to come.
-    pub(super) fn take_back(&self, since_ms: u64) -> Option<VecDeque<Item>> {
+    /// Moves all items to `taken`, if there are changes and the session has taken none for too long. A
+    /// change of rights stays: it also guards the changes that are yet to come. Returns when to ask again.
+    pub(super) fn take_unread(&self, now_ms: u64, taken: &mut Vec<Item>) -> u64 {
         let mut contents = self.0.lock();
-        if contents.changes == 0 || contents.moved_ms > since_ms {
-            return None;
+        if contents.changes > 0 {
+            let due_ms = contents.moved_ms + limits::WATCH_UNREAD_MS;
+            if due_ms > now_ms {
+                return due_ms;
+            }
+            (contents.changes, contents.revisions) = (0, 0);
+            contents.start = contents.end();
+            let items = std::mem::take(&mut contents.items);
+            if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
+                contents.items.push_back(Item::RightsChanged);
+            }
+            taken.extend(items);
         }
-        (contents.changes, contents.revisions) = (0, 0);
-        contents.start = contents.end();
-        let items = std::mem::take(&mut contents.items);
-        if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
-            contents.items.push_back(Item::RightsChanged);
-        }
-        Some(items)
+        now_ms + limits::WATCH_UNREAD_MS
     }
 }

@@ -25,7 +25,6 @@ mod inbox;
 mod lag;
 mod places;
 mod session;
-mod slab;
 mod source;
 mod steps;
 #[cfg(test)]

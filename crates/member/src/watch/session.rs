@@ -1,13 +1,14 @@
 //! One watch stream of a client: handles its requests and encodes its responses.
 
 use super::encode::{self, Events, Suffix};
-use super::hub::{Filter, Shared, WatchSpec, Watcher};
+use super::hub::{Filter, Hub, Shared, WatchSpec, Watcher};
 use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
 use super::places::{Changes, Places};
 use super::source::Source;
 use crate::auth_info::AuthInfo;
 use bytes::Bytes;
+use parking_lot::MutexGuard;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -131,6 +132,7 @@ pub struct WatchSession {
     watches: BTreeMap<i64, Box<Watch>>,
     next_id: i64,
     answers: VecDeque<Bytes>,
+    /// May have watches that were cancelled since.
     lags: VecDeque<Lag>,
     /// An item of the inbox whose events have to be read from the medium.
     held: Option<Item>,
@@ -155,6 +157,18 @@ impl WatchSession {
             memo: Memo::default(),
             is_anonymous: false,
         }
+    }
+
+    /// The number of its watches. Dropping it takes time for each.
+    #[must_use]
+    pub fn watch_count(&self) -> usize {
+        self.watches.len()
+    }
+
+    /// Returns this session, and leaves a new one in its place.
+    #[must_use]
+    pub fn take(&mut self) -> WatchSession {
+        std::mem::replace(self, WatchSession::new(Arc::clone(&self.shared)))
     }
 
     /// Whether another request is accepted. If not, call [`WatchSession::pull`] first: this limits
@@ -221,7 +235,9 @@ impl WatchSession {
                     return Pulled::Anonymous;
                 }
             }
-            if let Some(lag) = self.lags.pop_front() {
+            if self.has_lag()
+                && let Some(lag) = self.lags.pop_front()
+            {
                 return match self.catch_up(lag, mode, out) {
                     Ok(()) if self.is_anonymous => Pulled::Anonymous,
                     Ok(()) => Pulled::Part,
@@ -381,7 +397,12 @@ impl WatchSession {
         if let Some(slot) = watch.slot {
             self.shared.hub.lock().leave(slot);
         }
-        self.lags.retain(|lag| lag.watch.epoch != watch.epoch);
+        // A search for each would take quadratic time.
+        if self.lags.len() > 2 * self.watches.len() {
+            let mut lags = std::mem::take(&mut self.lags);
+            lags.retain(|lag| self.watch(lag.watch).is_some());
+            self.lags = lags;
+        }
         let revision = self.shared.views.load().revision().get();
         let canceled = WatchResponse {
             canceled: true,
@@ -395,6 +416,33 @@ impl WatchSession {
     fn watch(&self, watch: WatchRef) -> Option<&Watch> {
         let found = self.watches.get(&watch.id).map(Box::as_ref);
         found.filter(|found| found.epoch == watch.epoch)
+    }
+
+    /// Whether a watch lags. Then the first of `lags` is one.
+    fn has_lag(&mut self) -> bool {
+        while let Some(lag) = self.lags.front()
+            && self.watch(lag.watch).is_none()
+        {
+            self.lags.pop_front();
+        }
+        !self.lags.is_empty()
+    }
+
+    #[cfg(test)]
+    pub(super) fn queued_lags(&self) -> usize {
+        self.lags.len()
+    }
+
+    /// Calls `change` with the slot of each watch. Changes may be routed in between.
+    fn each_in_hub(&self, change: impl Fn(&mut Hub, u32)) {
+        let mut hub = self.shared.hub.lock();
+        let slots = self.watches.values().filter_map(|watch| watch.slot);
+        for (slot, done) in slots.zip(1..) {
+            change(&mut hub, slot);
+            if done % limits::WATCH_STEP_WATCHERS == 0 {
+                MutexGuard::bump(&mut hub);
+            }
+        }
     }
 
     fn send_item(
@@ -421,7 +469,7 @@ impl WatchSession {
                 // A lagging watch may have been added since the item was queued.
                 let holds = match watch {
                     Some(watch) => self.watch(watch).is_some(),
-                    None => self.lags.is_empty() || planted(Incident::ProgressAhead),
+                    None => !self.has_lag() || planted(Incident::ProgressAhead),
                 };
                 if holds {
                     let id = watch.map_or(NO_WATCH, |watch| watch.id);
@@ -429,12 +477,7 @@ impl WatchSession {
                 }
             }
             Item::RightsChanged => self.check_rights(&self.shared.views.load().cluster.auth),
-            Item::NotifyDue => {
-                let mut hub = self.shared.hub.lock();
-                for slot in self.watches.values().filter_map(|watch| watch.slot) {
-                    hub.notify(slot);
-                }
-            }
+            Item::NotifyDue => self.each_in_hub(Hub::notify),
         }
         Ok(())
     }
@@ -526,11 +569,8 @@ impl WatchSession {
 
 impl Drop for WatchSession {
     fn drop(&mut self) {
-        let mut hub = self.shared.hub.lock();
-        for slot in self.watches.values().filter_map(|watch| watch.slot) {
-            hub.leave(slot);
-        }
-        hub.remove_session(self.number);
+        self.each_in_hub(Hub::leave);
+        self.shared.hub.lock().remove_session(self.number);
     }
 }
 

@@ -2,6 +2,8 @@
 
 #[path = "backlog_tests.rs"]
 mod backlog;
+#[path = "crowd_tests.rs"]
+mod crowd;
 
 use super::{Pulled, WatchHub, WatchOptions, WatchSession};
 use crate::auth_info::AuthInfo;

@@ -1,9 +1,11 @@
 //! The watch session of one client stream, with a pool for reads of the history that may block.
 
 use super::ColdReads;
+use crate::hand_over::hand_over_long;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::task::Waker;
+use tenet_base::limits::WATCH_STEP_WATCHERS;
 use tenet_member::{AuthInfo, Progress, Pulled, WatchSession};
 use tenet_proto::etcdserverpb::WatchRequest;
 use tenet_proto::{ApiError, Parted};
@@ -71,23 +73,25 @@ impl Watches {
     /// # Errors
     /// If the member stops meanwhile.
     pub async fn pull_waiting(
-        self,
+        mut self,
         budget_bytes: usize,
     ) -> Result<(Watches, Vec<Bytes>, Pulled), ApiError> {
-        let Watches {
-            mut session,
-            pool,
-            progress,
-        } = self;
+        let pool = self.pool.clone();
         let read = move || {
-            let mut out = Vec::new();
-            let waker = Waker::noop();
-            let pulled = session.pull(waker, budget_bytes, ReadMode::Blocking, &mut out);
-            (session, out, pulled)
+            let (mut out, session) = (Vec::new(), &mut self.session);
+            let pulled = session.pull(Waker::noop(), budget_bytes, ReadMode::Blocking, &mut out);
+            let pulled = self.checked(pulled);
+            (self, out, pulled)
         };
-        let (session, out, pulled) = pool.run(read).await?;
-        let watches = Watches::new(session, pool, progress);
-        let pulled = watches.checked(pulled);
-        Ok((watches, out, pulled))
+        pool.run(read).await
+    }
+}
+
+impl Drop for Watches {
+    fn drop(&mut self) {
+        if self.session.watch_count() > WATCH_STEP_WATCHERS {
+            let session = self.session.take();
+            hand_over_long(move || drop(session));
+        }
     }
 }
