@@ -318,7 +318,9 @@ impl Node {
     /// If the user may not read all keys of all leases.
     pub async fn lease_leases(&self, who: &AuthInfo) -> Result<LeaseLeasesResponse, ApiError> {
         self.check_lease_rights(|| None, who, Access::Read).await?;
-        let leases = self.lessor().by_deadline();
+        let node = self.clone();
+        let sort = move || node.lessor().by_deadline();
+        let leases = self.cold_reads().run(sort).await?;
         Ok(LeaseLeasesResponse {
             header: Some(self.header()),
             leases: leases

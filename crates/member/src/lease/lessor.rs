@@ -448,10 +448,15 @@ impl<W> Lessor<W> {
             return (None, expired);
         }
         inner.start_clocks(&self.options);
-        let woken = inner.table.woken(now_ms);
-        for id in woken {
-            self.check_lease(id, &mut inner);
-        }
+        let Inner {
+            table,
+            due,
+            checkpoints,
+            ..
+        } = &mut *inner;
+        table.each_woken(now_ms, |lease| {
+            self.check_lease(lease, now_ms, due, checkpoints)
+        });
         inner.retry_revokes();
         (self.take_batch(&mut inner), expired)
     }
@@ -471,22 +476,24 @@ impl<W> Lessor<W> {
     }
 
     /// Handles the timer of a lease: it may have expired, a checkpoint may be due, or neither,
-    /// because it was renewed.
-    fn check_lease(&self, id: LeaseId, inner: &mut Inner<W>) {
-        let now_ms = inner.now_ms;
-        let full = inner.checkpoints.len() >= limits::LEASE_CHECKPOINTS_PER_TICK_MAX;
-        let Some(lease) = inner.table.get_mut(id) else {
-            return;
-        };
+    /// because it was renewed. Returns the time of its next timer.
+    fn check_lease(
+        &self,
+        lease: &mut Timed,
+        now_ms: u64,
+        expired: &mut VecDeque<LeaseId>,
+        checkpoints: &mut Vec<LeaseCheckpoint>,
+    ) -> Option<u64> {
         if lease.phase != Phase::Running {
-            return;
+            return None;
         }
         if lease.deadline_ms <= now_ms {
             lease.phase = Phase::Due;
-            inner.due.push_back(id);
+            expired.push_back(lease.id);
             self.counts.expired.add(1);
-            return;
+            return None;
         }
+        let full = checkpoints.len() >= limits::LEASE_CHECKPOINTS_PER_TICK_MAX;
         let due = self.options.checkpoints && lease.checkpoint_ms <= now_ms;
         if due && (lease.checkpoint == CheckpointState::Resetting || full) {
             lease.checkpoint_ms = now_ms + CHECKPOINT_INTERVAL_MS_MIN;
@@ -496,13 +503,12 @@ impl<W> Lessor<W> {
             // Rounded up, so that a restart never shortens the lease.
             let left_s = (lease.deadline_ms - now_ms).div_ceil(1_000) as i64;
             let remaining_ttl = left_s.min(lease.ttl_s);
-            inner.checkpoints.push(LeaseCheckpoint {
-                id: id.get(),
+            checkpoints.push(LeaseCheckpoint {
+                id: lease.id.get(),
                 remaining_ttl,
             });
         }
-        let wake_ms = lease.wake_ms(self.options.checkpoints);
-        inner.table.wake_at(id, wake_ms);
+        Some(lease.wake_ms(self.options.checkpoints))
     }
 
     fn take_batch(&self, inner: &mut Inner<W>) -> Option<Input<W>> {
@@ -583,22 +589,20 @@ impl<W> Inner<W> {
     fn start_clocks(&mut self, options: &LeaseOptions) {
         let fresh = std::mem::take(&mut self.fresh);
         let begins = std::mem::take(&mut self.begins);
-        let (ids, extension_ms) = if begins {
-            (self.table.ids(), options.extension_ms)
-        } else {
-            (fresh, 0)
+        let from_ms = self.now_ms + if begins { options.extension_ms } else { 0 };
+        let start = |lease: &mut Timed| {
+            (lease.phase == Phase::Fresh).then(|| {
+                lease.start(from_ms, begins);
+                lease.wake_ms(options.checkpoints)
+            })
         };
-        let now_ms = self.now_ms;
-        for id in ids {
-            let Some(lease) = self.table.get_mut(id) else {
-                continue;
-            };
-            if lease.phase != Phase::Fresh {
-                continue;
+        if begins {
+            return self.table.each(start);
+        }
+        for id in fresh {
+            if let Some(wake_ms) = self.table.get_mut(id).and_then(start) {
+                self.table.wake_at(id, wake_ms);
             }
-            lease.start(now_ms + extension_ms, begins);
-            let wake_ms = lease.wake_ms(options.checkpoints);
-            self.table.wake_at(id, wake_ms);
         }
     }
 
@@ -612,14 +616,12 @@ impl<W> Inner<W> {
         self.proposed_count = 0;
         self.checkpoints.clear();
         self.resets.clear();
-        for id in self.table.ids() {
-            if let Some(lease) = self.table.get_mut(id) {
-                lease.phase = Phase::Fresh;
-                lease.checkpoint = match lease.remaining_s {
-                    0 => CheckpointState::Clean,
-                    _ => CheckpointState::Active,
-                };
-            }
+        for lease in self.table.iter_mut() {
+            lease.phase = Phase::Fresh;
+            lease.checkpoint = match lease.remaining_s {
+                0 => CheckpointState::Clean,
+                _ => CheckpointState::Active,
+            };
         }
         self.waits.take_leases(retries);
     }

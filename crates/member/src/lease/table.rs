@@ -1,6 +1,7 @@
 //! The leases of the lessor, by id and by the small tokens that the timer [`Wheel`] uses.
 
 use super::wheel::Wheel;
+use crate::slab::Slab;
 use std::collections::BTreeMap;
 use tenet_base::LeaseId;
 
@@ -48,8 +49,7 @@ pub(super) struct Timed {
 #[derive(Debug)]
 pub(super) struct Table {
     tokens: BTreeMap<LeaseId, u32>,
-    leases: Vec<Option<Timed>>,
-    free: Vec<u32>,
+    leases: Slab<Timed>,
     wheel: Wheel,
 }
 
@@ -57,8 +57,7 @@ impl Table {
     pub(super) fn new(now_ms: u64) -> Self {
         Table {
             tokens: BTreeMap::new(),
-            leases: Vec::new(),
-            free: Vec::new(),
+            leases: Slab::default(),
             wheel: Wheel::new(now_ms),
         }
     }
@@ -66,55 +65,66 @@ impl Table {
     /// Adds a lease, or replaces the one with the same id.
     pub(super) fn insert(&mut self, lease: Timed) {
         self.remove(lease.id);
-        let token = self.free.pop().unwrap_or_else(|| {
-            self.leases.push(None);
-            (self.leases.len() - 1) as u32
-        });
-        self.tokens.insert(lease.id, token);
-        self.leases[token as usize] = Some(lease);
+        self.tokens.insert(lease.id, self.leases.insert(lease));
     }
 
     pub(super) fn remove(&mut self, id: LeaseId) -> Option<Timed> {
         let token = self.tokens.remove(&id)?;
         self.wheel.remove(token);
-        self.free.push(token);
-        self.leases[token as usize].take()
+        Some(self.leases.remove(token))
     }
 
     pub(super) fn get_mut(&mut self, id: LeaseId) -> Option<&mut Timed> {
         let token = *self.tokens.get(&id)?;
-        self.leases[token as usize].as_mut()
+        Some(self.leases.get_mut(token))
     }
 
     pub(super) fn get(&self, id: LeaseId) -> Option<&Timed> {
         let token = *self.tokens.get(&id)?;
-        self.leases[token as usize].as_ref()
+        Some(self.leases.get(token))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Timed> {
-        self.leases.iter().flatten()
+        self.leases.iter()
     }
 
-    pub(super) fn ids(&self) -> Vec<LeaseId> {
-        self.tokens.keys().copied().collect()
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Timed> {
+        self.leases.iter_mut()
     }
 
     pub(super) fn len(&self) -> usize {
         self.tokens.len()
     }
 
-    /// Sets the timer of a lease, so that [`Table::woken`] returns it once `at_ms` has passed.
+    /// Sets the timer of a lease, so that [`Table::each_woken`] finds it once `at_ms` has passed.
     pub(super) fn wake_at(&mut self, id: LeaseId, at_ms: u64) {
         if let Some(token) = self.tokens.get(&id) {
             self.wheel.set(*token, at_ms);
         }
     }
 
-    /// The leases whose timers have expired.
-    pub(super) fn woken(&mut self, now_ms: u64) -> Vec<LeaseId> {
+    /// Calls `see` with each lease, and sets its timer to the time that is returned. It searches for none,
+    /// since a new leader sends no heartbeat meanwhile.
+    pub(super) fn each(&mut self, mut see: impl FnMut(&mut Timed) -> Option<u64>) {
+        for token in self.tokens.values() {
+            if let Some(at_ms) = see(self.leases.get_mut(*token)) {
+                self.wheel.set(*token, at_ms);
+            }
+        }
+    }
+
+    /// The same for those whose timers have expired. After an election that can be all at once.
+    pub(super) fn each_woken(
+        &mut self,
+        now_ms: u64,
+        mut see: impl FnMut(&mut Timed) -> Option<u64>,
+    ) {
         let mut tokens = Vec::new();
         self.wheel.turn(now_ms, &mut tokens);
-        let id_of = |token: u32| self.leases[token as usize].as_ref().map(|lease| lease.id);
-        tokens.into_iter().filter_map(id_of).collect()
+        for token in tokens {
+            if let Some(at_ms) = see(self.leases.get_mut(token)) {
+                self.wheel.set(token, at_ms);
+            }
+        }
     }
 }

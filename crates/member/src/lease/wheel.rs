@@ -5,6 +5,8 @@
 //!
 //! Invariants: a token is in the wheel at most once, in the list of the slot that its link names.
 
+use crate::slab::Chunks;
+
 /// Width of a slot of the lowest level.
 const SLOT_MS: u64 = 64;
 /// Slots per level. Each is as wide as the whole level below.
@@ -42,7 +44,7 @@ pub(super) struct Wheel {
     /// First token of each slot, level by level.
     heads: Vec<u32>,
     /// The links, by token.
-    links: Vec<Link>,
+    links: Chunks<Link>,
     /// The next slot of the lowest level to be emptied, counted from time zero.
     next: u64,
 }
@@ -51,7 +53,7 @@ impl Wheel {
     pub(super) fn new(now_ms: u64) -> Self {
         Wheel {
             heads: vec![NONE; (SLOTS * u64::from(LEVELS)) as usize],
-            links: Vec::new(),
+            links: Chunks::default(),
             next: now_ms / SLOT_MS,
         }
     }
@@ -59,34 +61,34 @@ impl Wheel {
     /// Inserts a token or moves it. It is returned once `due_ms` has passed.
     pub(super) fn set(&mut self, token: u32, due_ms: u64) {
         self.remove(token);
-        if self.links.len() <= token as usize {
-            self.links.resize(token as usize + 1, UNLINKED);
+        while self.links.len() <= token {
+            self.links.push(UNLINKED);
         }
         self.link(token, due_ms.div_ceil(SLOT_MS));
     }
 
     /// Removes a token, if it is in the wheel.
     pub(super) fn remove(&mut self, token: u32) {
-        let Some(&Link {
+        if token >= self.links.len() {
+            return;
+        }
+        let Link {
             previous,
             next,
             slot,
             ..
-        }) = self.links.get(token as usize)
-        else {
-            return;
-        };
+        } = self.links[token];
         if slot == NONE {
             return;
         }
         match previous {
             NONE => self.heads[slot as usize] = next,
-            _ => self.links[previous as usize].next = next,
+            _ => self.links[previous].next = next,
         }
         if next != NONE {
-            self.links[next as usize].previous = previous;
+            self.links[next].previous = previous;
         }
-        self.links[token as usize] = UNLINKED;
+        self.links[token] = UNLINKED;
     }
 
     /// Moves all tokens that are due into `out`.
@@ -113,7 +115,7 @@ impl Wheel {
         let head = (u64::from(level) * SLOTS + slot) as usize;
         let mut token = std::mem::replace(&mut self.heads[head], NONE);
         while token != NONE {
-            let Link { next, due, .. } = self.links[token as usize];
+            let Link { next, due, .. } = self.links[token];
             self.link(token, due);
             token = next;
         }
@@ -130,9 +132,9 @@ impl Wheel {
         let slot = (u64::from(level) * SLOTS + slot) as u32;
         let head = std::mem::replace(&mut self.heads[slot as usize], token);
         if head != NONE {
-            self.links[head as usize].previous = token;
+            self.links[head].previous = token;
         }
-        self.links[token as usize] = Link {
+        self.links[token] = Link {
             previous: NONE,
             next: head,
             slot,
