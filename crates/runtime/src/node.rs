@@ -365,7 +365,7 @@ impl Node {
         }
     }
 
-    /// Runs a read-only transaction: on this task if everything it reads is in memory, else on a
+    /// Runs a read-only transaction: on this task if it reads little, and from memory, else on a
     /// thread that may block.
     async fn read_txn(&self, request: TxnRequest, who: &AuthInfo) -> Result<TxnResponse, ApiError> {
         let frontend = &self.0.frontend;

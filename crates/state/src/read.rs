@@ -82,7 +82,7 @@ pub fn read_txn(view: &View, request: &TxnRequest) -> Result<TxnResponse, ReadFa
     txn::read(&ViewReader(view, ReadMode::Blocking), request)
 }
 
-/// Like [`read_txn`], but never waits for the disk: `None` if it would have to.
+/// Like [`read_txn`], but `None` if it would wait for the disk, or read a long range.
 ///
 /// # Errors
 /// As [`read_txn`].
@@ -144,4 +144,42 @@ pub fn read_hash_kv(view: &View, request: &HashKvRequest) -> Result<HashKvRespon
         compact_revision: hash.compact_revision,
         hash_revision: hash.hash_revision,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_base::{Index, LeaseId, Term};
+    use tenet_proto::etcdserverpb::request_op::Request;
+    use tenet_proto::etcdserverpb::{Compare, RequestOp};
+
+    #[test]
+    fn a_transaction_over_many_keys_is_left_to_a_thread_that_may_be_busy() {
+        let mut mvcc = tenet_mvcc::Mvcc::default();
+        let mut writes = mvcc.begin();
+        for number in 0..3_000 {
+            writes.put(&format!("{number:04}").into(), &"v".into(), LeaseId::ZERO);
+        }
+        writes.end();
+        mvcc.publish(Index::ZERO, Term::ZERO);
+        let view = mvcc.views().load();
+        for (end, is_short) in [("0100", true), ("9", false), ("\0", false)] {
+            let (mut compares, mut gets) = (TxnRequest::default(), TxnRequest::default());
+            compares.compare.push(Compare {
+                key: "0".into(),
+                range_end: end.into(),
+                ..Compare::default()
+            });
+            let request = Some(Request::RequestRange(RangeRequest {
+                key: "0".into(),
+                range_end: end.into(),
+                ..RangeRequest::default()
+            }));
+            gets.success.push(RequestOp { request });
+            for txn in [compares, gets] {
+                let expected = is_short.then_some(read_txn(&view, &txn).unwrap());
+                assert_eq!(read_txn_cached(&view, &txn), Ok(expected));
+            }
+        }
+    }
 }

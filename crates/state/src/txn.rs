@@ -9,7 +9,8 @@ use crate::read::ReadFailure;
 use bytes::Bytes;
 use std::cmp::Ordering;
 use tenet_base::LeaseId;
-use tenet_mvcc::{MvccError, RangeResult, View, WriteTxn};
+use tenet_base::limits::RANGE_STEP_ENTRIES;
+use tenet_mvcc::{MvccError, Opened, RangeResult, View, WriteTxn};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -19,7 +20,7 @@ use tenet_proto::etcdserverpb::{
     TxnResponse,
 };
 use tenet_proto::mvccpb::KeyValue;
-use tenet_store::ReadMode;
+use tenet_store::{ReadError, ReadMode};
 
 /// Whether a transaction changes nothing on any path: all its operations are ranges. A transaction
 /// without operations is read-only; one with a nested transaction is not.
@@ -108,7 +109,7 @@ impl Reader for WriteTxn<'_> {
     }
 }
 
-/// A published view, and whether reads from it may wait for the disk.
+/// A published view, and whether reads from it may wait for the disk or take long.
 pub(crate) struct ViewReader<'a>(pub(crate) &'a View, pub(crate) ReadMode);
 
 impl Reader for ViewReader<'_> {
@@ -126,6 +127,11 @@ impl Reader for ViewReader<'_> {
     }
 
     fn holds_for_range(&self, compare: &Compare) -> Result<Option<bool>, MvccError> {
+        let to = Some(&compare.range_end[..]).filter(|end| *end != [0]);
+        let keys = || self.0.count_live(&compare.key, to, self.revision());
+        if self.1 == ReadMode::Cached && keys() > RANGE_STEP_ENTRIES as u64 {
+            return Err(ReadError::Cold.into());
+        }
         let mode = needs_record(compare).then_some(self.1);
         let holds = |kv: &KeyValue| holds_for(compare, kv);
         self.0
@@ -137,7 +143,10 @@ impl ViewReader<'_> {
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
         match self.1 {
             ReadMode::Blocking => self.0.range(request),
-            ReadMode::Cached => self.0.range_cached(request),
+            ReadMode::Cached => match self.0.open_range(request, self.1)? {
+                Opened::Whole(result) => Ok(result),
+                Opened::Long(_) | Opened::Sorted => Err(ReadError::Cold.into()),
+            },
         }
     }
 }
