@@ -574,6 +574,23 @@ mod tests {
         assert_eq!(disk.read_at(&path("0.wal"), 0, 4).unwrap(), "abc\0");
     }
 
+    #[test]
+    fn a_segment_that_is_cut_gets_its_last_block_from_memory() {
+        let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+        let (mut disk, path) = (
+            disk(dir.path()).for_appends(),
+            FilePath::new(WAL_DIR).join("0.wal"),
+        );
+        fs::create_dir_all(dir.path().join(WAL_DIR)).unwrap();
+        disk.create(path.clone(), 8_192).unwrap();
+        disk.write_wal(&path, 0, b"memory").unwrap();
+        let is_direct = disk.segment.as_ref().unwrap().is_direct();
+        let full = disk.roots.locate(&path);
+        fs::write(&full, b"medium").unwrap();
+        disk.perform(DiskOp::SetLen { path, len: 6 }).unwrap();
+        assert_eq!(fs::read(&full).unwrap() == b"memory", is_direct);
+    }
+
     fn shrinks(file: &File, patience_ms: u32) -> bool {
         (0..patience_ms).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(1));

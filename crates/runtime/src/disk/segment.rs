@@ -68,6 +68,11 @@ impl OpenSegment {
         &self.path
     }
 
+    #[cfg(test)]
+    pub(super) fn is_direct(&self) -> bool {
+        self.direct.is_some()
+    }
+
     /// Takes the new name, if it is this segment's. Opening it again would read its last block.
     pub(super) fn follow_rename(&mut self, from: &FilePath, to: &FilePath) {
         if self.path == *from {
