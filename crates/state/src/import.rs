@@ -199,9 +199,7 @@ impl Import {
         } = self;
         for (key, lease) in leased {
             // As in etcd, a key whose lease is gone stays without one.
-            if tables.leases.contains(lease) {
-                tables.leases.attach_key(&key, lease);
-            }
+            let _ = tables.leases.restore_key(&key, lease);
         }
         let mvcc = keys.finish(finished.max(scheduled), tables.applied, tables.term);
         State::of(config, mvcc, tables)

@@ -7,6 +7,7 @@
 use crate::later_entries::LaterEntries;
 use crate::shared_map::SharedMap;
 use bytes::Bytes;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use tenet_base::{LeaseId, limits};
 use tenet_proto::ApiError;
@@ -32,6 +33,8 @@ pub(crate) struct Leases {
     /// the next are copied for [`LaterEntries`].
     times_s: SharedMap<(i64, i64)>,
     by_key: SharedMap<LeaseId>,
+    /// The keys that wait for [`Leases::finish_restore`].
+    restored: BTreeMap<LeaseId, Vec<Bytes>>,
 }
 
 impl Leases {
@@ -41,6 +44,7 @@ impl Leases {
             by_id: BTreeMap::new(),
             times_s: SharedMap::new(),
             by_key: SharedMap::new(),
+            restored: BTreeMap::new(),
         }
     }
 
@@ -71,6 +75,38 @@ impl Leases {
         self.times_s
             .insert(&id.get().to_be_bytes(), (ttl_s, remaining_s));
         ttl_s
+    }
+
+    /// Attaches a key at a start or from a snapshot. [`Leases::finish_restore`] must follow the last.
+    pub(crate) fn restore_key(&mut self, key: &[u8], id: LeaseId) -> Result<(), String> {
+        let keys = match self.restored.entry(id) {
+            Entry::Occupied(keys) => keys.into_mut(),
+            Entry::Vacant(none) if self.by_id.contains_key(&id) => {
+                none.insert(Vec::with_capacity(1))
+            }
+            Entry::Vacant(_) => {
+                return Err(format!(
+                    "a key is attached to lease {id}, which does not exist"
+                ));
+            }
+        };
+        keys.push(Bytes::copy_from_slice(key));
+        match self.by_key.insert(key, id) {
+            Some(other) => Err(format!(
+                "a key is attached twice, to leases {other} and {id}"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Gives each lease all its keys at once, which takes no search for any of them.
+    pub(crate) fn finish_restore(&mut self) {
+        let mut restored = std::mem::take(&mut self.restored).into_iter().peekable();
+        for (id, lease) in &mut self.by_id {
+            if let Some((_, keys)) = restored.next_if(|(of, _)| of == id) {
+                lease.keys = BTreeSet::from_iter(keys);
+            }
+        }
     }
 
     /// Records how much time each lease has left. Unknown leases are skipped.
@@ -251,6 +287,22 @@ mod tests {
                 .map(|(key, _)| key)
                 .eq([b"a", b"f"])
         );
+    }
+
+    #[test]
+    fn keys_are_restored_in_any_order_but_only_once_and_to_known_leases() {
+        let mut leases = Leases::new(2);
+        for id in [-1, 1, 2] {
+            leases.restore(LeaseId(id), 60, 0);
+        }
+        for (key, id) in [(b"c", 2), (b"x", -9), (b"b", -1), (b"a", 2)] {
+            assert_eq!(leases.restore_key(key, LeaseId(id)).is_ok(), id != -9);
+        }
+        assert!(leases.clone().restore_key(b"a", LeaseId(1)).is_err());
+        leases.finish_restore();
+        let all = [-1, 1, 2].map(|id| keys(&leases, id).concat());
+        assert_eq!(all, [&b"b"[..], b"", b"ac"]);
+        assert_eq!(leases.key_entries().encode().count(), 3);
     }
 
     #[test]

@@ -59,7 +59,8 @@ impl State {
     }
 
     /// A state from its parts, published.
-    pub(crate) fn of(config: Config, mvcc: Mvcc, tables: Tables) -> Self {
+    pub(crate) fn of(config: Config, mvcc: Mvcc, mut tables: Tables) -> Self {
+        tables.leases.finish_restore();
         let view = StateView {
             kv: mvcc.views().load(),
             cluster: Arc::new(ClusterView::of(&tables)),

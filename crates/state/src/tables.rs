@@ -240,13 +240,9 @@ impl Tables {
             Bucket::Meta => self.restore_meta(key, value)?,
             Bucket::LeasedKeys => {
                 let id = LeaseId(number(bucket, value)? as i64);
-                if !self.leases.contains(id) {
-                    return Err(format!(
-                        "{}: a key is attached to lease {id}, which does not exist",
-                        bucket.name()
-                    ));
-                }
-                self.leases.attach_key(key, id);
+                self.leases
+                    .restore_key(key, id)
+                    .map_err(|error| named(&error))?;
             }
         }
         Ok(())

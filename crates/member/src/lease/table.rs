@@ -64,14 +64,19 @@ impl Table {
 
     /// Adds a lease, or replaces the one with the same id.
     pub(super) fn insert(&mut self, lease: Timed) {
-        self.remove(lease.id);
-        self.tokens.insert(lease.id, self.leases.insert(lease));
+        if let Some(old) = self.tokens.insert(lease.id, self.leases.insert(lease)) {
+            self.release(old);
+        }
     }
 
     pub(super) fn remove(&mut self, id: LeaseId) -> Option<Timed> {
         let token = self.tokens.remove(&id)?;
+        Some(self.release(token))
+    }
+
+    fn release(&mut self, token: u32) -> Timed {
         self.wheel.remove(token);
-        Some(self.leases.remove(token))
+        self.leases.remove(token)
     }
 
     pub(super) fn get_mut(&mut self, id: LeaseId) -> Option<&mut Timed> {
