@@ -214,6 +214,10 @@ pub const LEASE_CHECKPOINTS_PER_ENTRY_MAX: usize = 1_000;
 pub const LEASE_CHECKPOINTS_PER_TICK_MAX: usize = 10_000;
 /// Renewals of one stream that run at once, and that one member requests from another at once.
 pub const LEASE_RENEWALS_TOGETHER_MAX: usize = 4_096;
+/// How long renewals wait for the response to the last request before they are forwarded in the next.
+pub const LEASE_RENEWALS_GATHER_MS: u64 = 20;
+/// How long streams wait for the response to such a shared request before each asks by itself.
+pub const LEASE_RENEWALS_SHARED_MS: u64 = 500;
 /// Renewals that one member requests from another in parallel if that member accepts only one in a
 /// request, as etcd does.
 pub const LEASE_RENEWALS_APART_MAX: usize = 16;

@@ -11,6 +11,7 @@ mod handler;
 mod join;
 mod newcomer;
 mod outlet;
+mod renewals;
 mod reports;
 mod snapshots;
 mod versions;
@@ -104,6 +105,7 @@ pub struct Peers {
     transport: OnceLock<Transport>,
     /// The peers of the transport, with their URLs.
     peer_urls: Mutex<BTreeMap<MemberId, Vec<String>>>,
+    renewals: renewals::Renewals,
     removed: watch::Sender<bool>,
     runtime: tokio::runtime::Handle,
 }
@@ -133,6 +135,7 @@ impl Peers {
             initial_members,
             transport: OnceLock::new(),
             peer_urls: Mutex::default(),
+            renewals: renewals::Renewals::default(),
             removed: watch::Sender::new(false),
             runtime: tokio::runtime::Handle::current(),
         });
@@ -246,11 +249,7 @@ impl Peers {
 
     /// The peer URLs of a member.
     fn urls_of(&self, id: MemberId) -> Vec<PeerUrl> {
-        let view = self.node.views().load();
-        let found = view.cluster.members.iter().find(|member| member.id == id);
-        found.map_or_else(Vec::new, |member| {
-            parse(&member.peer_urls).unwrap_or_default()
-        })
+        urls_of(&self.node, id)
     }
 
     /// Updates the peers of the transport to the current members.
@@ -282,6 +281,14 @@ impl Peers {
             }
         }
     }
+}
+
+fn urls_of(node: &Node, id: MemberId) -> Vec<PeerUrl> {
+    let view = node.views().load();
+    let found = view.cluster.members.iter().find(|member| member.id == id);
+    found.map_or_else(Vec::new, |member| {
+        parse(&member.peer_urls).unwrap_or_default()
+    })
 }
 
 impl std::fmt::Debug for Peers {

@@ -1,13 +1,15 @@
 //! Sends messages, snapshots and forwarded requests of the member to peers.
 
-use super::{Peers, snapshots};
+use super::renewals::Renewed;
+use super::{Peers, snapshots, urls_of};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::{LeaseId, MemberId, limits};
-use tenet_peer::{CallError, LeaseError, PromoteError};
+use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
+use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
 use tenet_runtime::{ForwardError, PeerTransport, ResponseFuture, ttl_or_zero};
 
@@ -60,20 +62,20 @@ impl PeerTransport for Peers {
         leader: MemberId,
         leases: Vec<LeaseId>,
     ) -> ResponseFuture<Result<Vec<i64>, ForwardError>> {
-        let (client, urls) = (self.client.clone(), self.urls_of(leader));
+        // Only Tenet takes this form, and several renewals in a request.
+        let is_tenet = self.transport().snapshot_form(leader) == Form::Entries;
+        let (node, client) = (self.node.clone(), self.client.clone());
+        let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
+            let (client, urls) = (client.clone(), urls_of(&node, leader));
+            Box::pin(async move { flat(client.keep_alive_all(&urls, &leases).await) })
+        };
+        let (node, client) = (self.node.clone(), self.client.clone());
+        let renewals = self.renewals.clone();
         Box::pin(async move {
-            // A single renewal uses the request that etcd also supports.
-            if leases.len() > 1
-                && let Some(ttls) = flat(client.keep_alive_all(&urls, &leases).await)?
-            {
+            if is_tenet && let Some(ttls) = renewals.renew(leader, leases.clone(), send).await? {
                 return Ok(ttls);
             }
-            let renew = async |lease| ttl_or_zero(flat(client.keep_alive(&urls, lease).await));
-            let renewals = stream::iter(leases).map(renew);
-            renewals
-                .buffered(limits::LEASE_RENEWALS_APART_MAX)
-                .try_collect()
-                .await
+            renew_alone(&client, &urls_of(&node, leader), leases).await
         })
     }
 
@@ -113,6 +115,26 @@ impl PeerTransport for Peers {
             }
         })
     }
+}
+
+/// Forwards the renewals of one stream.
+async fn renew_alone(
+    client: &Client,
+    urls: &[PeerUrl],
+    leases: Vec<LeaseId>,
+) -> Result<Vec<i64>, ForwardError> {
+    // A single renewal uses the request that etcd also supports.
+    if leases.len() > 1
+        && let Some(ttls) = flat(client.keep_alive_all(urls, &leases).await)?
+    {
+        return Ok(ttls);
+    }
+    let renew = async |lease| ttl_or_zero(flat(client.keep_alive(urls, lease).await));
+    let renewals = stream::iter(leases).map(renew);
+    renewals
+        .buffered(limits::LEASE_RENEWALS_APART_MAX)
+        .try_collect()
+        .await
 }
 
 fn flat<T>(answered: Result<Result<T, LeaseError>, CallError>) -> Result<T, ForwardError> {

@@ -1,0 +1,193 @@
+//! Forwards the renewals of many streams to the leader in one request.
+//!
+//! Most clients have one lease, and a request for each would take a connection to the leader for each.
+//! A renewal leaves at once, unless a request is under way: then with all others that come meanwhile.
+//!
+//! The leader answers for an expired lease only once it is revoked. That must not make other clients lose
+//! theirs, so neither the next request nor the other streams in this one wait long for it.
+//!
+//! Invariant: a renewal is answered from a request that left after it came.
+
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tenet_base::limits::{
+    LEASE_RENEWALS_GATHER_MS, LEASE_RENEWALS_SHARED_MS, LEASE_RENEWALS_TOGETHER_MAX,
+};
+use tenet_base::{LeaseId, MemberId};
+use tenet_runtime::{ForwardError, ResponseFuture};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+/// The TTLs in seconds, or `None` if each stream has to ask by itself.
+pub(super) type Renewed = Result<Option<Vec<i64>>, ForwardError>;
+
+/// The renewals of one stream.
+#[derive(Debug)]
+struct Asked {
+    leases: Vec<LeaseId>,
+    reply: oneshot::Sender<Renewed>,
+}
+
+/// The renewals that wait for a request, by leader. One task sends for each entry, and then removes it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Renewals(Arc<Mutex<BTreeMap<MemberId, VecDeque<Asked>>>>);
+
+impl Renewals {
+    /// Renews the leases of one stream. `send` makes a request to that leader.
+    pub(super) async fn renew(
+        &self,
+        leader: MemberId,
+        leases: Vec<LeaseId>,
+        send: impl Fn(Vec<LeaseId>) -> ResponseFuture<Renewed> + Send + 'static,
+    ) -> Renewed {
+        let (reply, renewed) = oneshot::channel();
+        if self.push(leader, Asked { leases, reply }) {
+            let renewals = self.clone();
+            tokio::spawn(async move {
+                while let Some((batch, is_full)) = renewals.next_batch(leader) {
+                    let leases = batch.iter().flat_map(|asked| &asked.leases);
+                    let request = send(leases.copied().collect());
+                    let answered = tokio::spawn(answer(batch, request));
+                    if !is_full {
+                        let _ = timeout(Duration::from_millis(LEASE_RENEWALS_GATHER_MS), answered)
+                            .await;
+                    }
+                }
+            });
+        }
+        renewed.await.unwrap_or(Ok(None))
+    }
+
+    /// Returns whether no task sends to this leader yet.
+    fn push(&self, leader: MemberId, asked: Asked) -> bool {
+        let mut all = self.0.lock();
+        let is_idle = !all.contains_key(&leader);
+        all.entry(leader).or_default().push_back(asked);
+        is_idle
+    }
+
+    /// What fits into one request, and whether more is left.
+    fn next_batch(&self, leader: MemberId) -> Option<(Vec<Asked>, bool)> {
+        let mut all = self.0.lock();
+        let Some(waiting) = all.get_mut(&leader).filter(|waiting| !waiting.is_empty()) else {
+            all.remove(&leader);
+            return None;
+        };
+        let mut leases = 0;
+        let fitting = waiting.iter().take_while(|asked| {
+            leases += asked.leases.len();
+            leases <= LEASE_RENEWALS_TOGETHER_MAX
+        });
+        let count = fitting.count().max(1);
+        Some((waiting.drain(..count).collect(), !waiting.is_empty()))
+    }
+}
+
+/// Gives each stream its part of the response, which has a TTL for every lease.
+async fn answer(batch: Vec<Asked>, request: ResponseFuture<Renewed>) {
+    let renewed = timeout(Duration::from_millis(LEASE_RENEWALS_SHARED_MS), request).await;
+    let mut ttls = renewed
+        .unwrap_or(Ok(None))
+        .map(|ttls| ttls.map(Vec::into_iter));
+    for Asked { leases, reply } in batch {
+        // The receiver is gone if the client has disconnected.
+        let _ = reply.send(match &mut ttls {
+            Ok(ttls) => Ok(ttls.as_mut().map(|ttls| ttls.take(leases.len()).collect())),
+            Err(error) => Err(error.clone()),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::future::join_all;
+    use tokio::time::{Instant, sleep};
+
+    /// A request with this lease gets no response.
+    const EXPIRED: i64 = -1;
+    /// One with this fails.
+    const FAILING: i64 = -2;
+
+    /// Leaders that answer after 5 ms, with the ids as TTLs.
+    #[derive(Default)]
+    struct Leaders {
+        renewals: Renewals,
+        /// The leader of each request, and the number of its leases.
+        requests: Arc<Mutex<Vec<(u64, usize)>>>,
+    }
+
+    impl Leaders {
+        /// Returns the result, and after how many milliseconds it came.
+        async fn renew(&self, at_ms: u64, leader: u64, ids: Vec<i64>) -> (Renewed, u64) {
+            let (began, requests) = (Instant::now(), Arc::clone(&self.requests));
+            sleep(Duration::from_millis(at_ms)).await;
+            let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
+                requests.lock().push((leader, leases.len()));
+                Box::pin(respond(leases.iter().map(|id| id.get()).collect()))
+            };
+            let leases = ids.into_iter().map(LeaseId).collect();
+            let renewed = self.renewals.renew(MemberId(leader), leases, send).await;
+            (renewed, began.elapsed().as_millis() as u64)
+        }
+    }
+
+    async fn respond(ids: Vec<i64>) -> Renewed {
+        sleep(Duration::from_millis(5)).await;
+        match ids[0] {
+            EXPIRED => std::future::pending().await,
+            FAILING => Err(ForwardError::Unavailable(String::new())),
+            _ => Ok(Some(ids)),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn streams_that_come_during_a_request_share_the_next_and_get_their_own_times() {
+        let leaders = Leaders::default();
+        let gone = timeout(Duration::from_millis(2), leaders.renew(1, 1, vec![8, 9]));
+        let streams = [
+            (0, 1, vec![1], 5),
+            (2, 1, vec![2, 3], 10),
+            (2, 2, vec![4], 7),
+            (3, 1, vec![5], 10),
+            (4, 1, vec![6; LEASE_RENEWALS_TOGETHER_MAX], 10),
+            (50, 1, vec![7], 55),
+        ];
+        let streams = streams.map(async |(at_ms, leader, ids, done_ms)| {
+            let renewed = leaders.renew(at_ms, leader, ids.clone()).await;
+            assert_eq!(renewed, (Ok(Some(ids)), done_ms));
+        });
+        assert!(tokio::join!(gone, join_all(streams)).0.is_err());
+        let expected = [
+            (1, 1),
+            (2, 1),
+            (1, 5),
+            (1, LEASE_RENEWALS_TOGETHER_MAX),
+            (1, 1),
+        ];
+        assert_eq!(*leaders.requests.lock(), expected);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_expired_lease_delays_other_streams_only_briefly() {
+        let leaders = Leaders::default();
+        let streams = [(0, EXPIRED), (0, 1), (1, 2)];
+        let all = join_all(streams.map(|(at_ms, id)| leaders.renew(at_ms, 1, vec![id]))).await;
+        assert_eq!(all[1], (Ok(None), LEASE_RENEWALS_SHARED_MS));
+        assert_eq!(all[2], (Ok(Some(vec![2])), LEASE_RENEWALS_GATHER_MS + 5));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failure_reaches_all_streams_of_its_request_and_no_later_one() {
+        let leaders = Leaders::default();
+        let streams = [(0, FAILING), (0, 1), (1, 2)];
+        let all = join_all(streams.map(|(at_ms, id)| leaders.renew(at_ms, 1, vec![id]))).await;
+        assert!(
+            all.iter()
+                .map(|(renewed, _)| renewed.is_ok())
+                .eq([false, false, true])
+        );
+    }
+}
