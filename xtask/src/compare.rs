@@ -17,7 +17,9 @@ mod lists;
 mod measure;
 mod others;
 mod overload;
+mod queues;
 mod render;
+mod renewals;
 mod scenario;
 mod server;
 mod slow_disk;
@@ -50,14 +52,14 @@ usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster,
-                  threads and costly-writes
+                  renewals, threads, costly-writes and queues
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
-                  cluster-leases, overload, lists, store, short, big-reads, many, stalls, users,
-                  json, costs, tracing, pgo, threads, costly-writes, others or bare-disk; lists,
-                  store, short, many, stalls, threads and costly-writes need root, for cgroups and
-                  cold files, stalls 40 GB of disk, bare-disk 14 GB, fan-out Go, others Go and
-                  Maven, and pgo the binary of `cargo xtask dist --pgo`
+                  cluster-leases, renewals, overload, lists, store, short, big-reads, many, stalls,
+                  users, json, costs, tracing, pgo, threads, costly-writes, queues, others or
+                  bare-disk; lists, store, short, many, stalls, threads and costly-writes need root,
+                  for cgroups and cold files, stalls 40 GB of disk, bare-disk 14 GB, fan-out Go,
+                  others Go and Maven, and pgo the binary of `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls and threads
   --more          add the rounds to the kept ones; then fewer than 3 are allowed

@@ -27,6 +27,7 @@ impl Describe for Load {
             Call::Txn { .. } => "txn",
             Call::Delete { .. } => "delete",
             Call::Range { .. } => "range",
+            Call::Queue { .. } => "queue",
             Call::Login { .. } => "login",
         }
     }
@@ -59,6 +60,9 @@ impl Describe for Load {
                 format!("txn {} B keys, {value_size} B values", space.key_size)
             }
             Call::Delete { space } => format!("delete {} B keys", space.key_size),
+            Call::Queue { space, ask } => {
+                format!("queue ({}), {} B keys", ask.name(), space.key_size)
+            }
             Call::Login { wrong: false, .. } => "login".into(),
             Call::Login { wrong: true, .. } => "login with wrong passwords".into(),
             Call::Range {
@@ -120,6 +124,10 @@ impl Describe for Load {
                 options["value_size"] = (*value_size).into();
             }
             Call::Delete { space } => options["keys"] = space.json(),
+            Call::Queue { space, ask } => {
+                options["keys"] = space.json();
+                options["ask"] = ask.name().into();
+            }
             Call::Login { wrong, .. } => options["wrong"] = (*wrong).into(),
         }
         options

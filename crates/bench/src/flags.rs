@@ -2,6 +2,8 @@
 
 use tenet_cli::flag::{Flag, Group, Kind};
 
+use crate::queue::Ask;
+
 pub(crate) static ENDPOINTS: Flag = Flag::new(
     "endpoints",
     Kind::List,
@@ -114,6 +116,14 @@ pub(crate) static RANGE_LIMIT: Flag = Flag::new(
     Kind::Uint32,
     "1",
     "Number of keys that a call reads.",
+);
+
+pub(crate) static ASK: Flag = Flag::new(
+    "ask",
+    Kind::Choice(&Ask::NAMES),
+    "first",
+    "Which key to ask for: first, last or oldest. With lock, the oldest, in the transaction with which a \
+     client queues for a lock. Its own key is the next of the key space, and stays.",
 );
 
 pub(crate) static WRONG: Flag = Flag::new(
@@ -255,6 +265,10 @@ pub(crate) const DELETE: Group = Group {
 pub(crate) const RANGE: Group = Group {
     title: "Range",
     flags: &[&CONSISTENCY, &RANGE_LIMIT, &ORDER],
+};
+pub(crate) const QUEUE: Group = Group {
+    title: "Queue",
+    flags: &[&ASK],
 };
 pub(crate) const LOGIN: Group = Group {
     title: "Login",

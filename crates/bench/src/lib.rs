@@ -1,4 +1,4 @@
-//! The load generator: `tenet bench put`, `range`, `login`, `pages`, `watch`, `lease` and `floor`.
+//! The load generator: the commands of `tenet bench`.
 //!
 //! It measures a server over the network only, so the same command measures etcd and Tenet. On a
 //! small machine, client and server share the cores, so the client must be light. Calls go directly
@@ -25,6 +25,7 @@ mod pace;
 mod pages;
 mod process;
 mod progress;
+mod queue;
 mod report;
 mod run;
 mod skim;

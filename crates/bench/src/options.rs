@@ -10,16 +10,17 @@ use tenet_cli::settings::Settings;
 use tenet_cli::{help, posix_flags};
 
 use crate::flags::{
-    AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
+    ASK, AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
     FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE,
     LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX,
-    PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT,
-    SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER,
+    PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE, RANGE_LIMIT, RATE,
+    REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER,
     VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::login::User;
 use crate::pace::Extent;
+use crate::queue::Ask;
 use crate::workload::Workload;
 
 /// A command with its flags.
@@ -30,7 +31,7 @@ struct Program {
     build: fn(&Settings) -> Result<Command, String>,
 }
 
-static PROGRAMS: [Program; 9] = [
+static PROGRAMS: [Program; 10] = [
     Program {
         name: "put",
         about: "write keys",
@@ -78,6 +79,18 @@ static PROGRAMS: [Program; 9] = [
                 space: space(settings, order(settings)),
                 serializable: settings.text(&CONSISTENCY) == "s",
                 limit: number(settings, &RANGE_LIMIT).max(1),
+            };
+            load(settings, call)?.check().map(Command::Load)
+        },
+    },
+    Program {
+        name: "queue",
+        about: "find one key among all with the prefix, as queues and locks do",
+        groups: &[QUEUE, LOAD, KEY_FLAGS, REPORT],
+        build: |settings| {
+            let call = Call::Queue {
+                space: space(settings, Order::Sequential),
+                ask: Ask::named(settings.text(&ASK)).expect("one of the flag's choices"),
             };
             load(settings, call)?.check().map(Command::Load)
         },
@@ -178,6 +191,10 @@ pub(crate) enum Call {
         space: Space,
         serializable: bool,
         limit: u32,
+    },
+    Queue {
+        space: Space,
+        ask: Ask,
     },
     Login {
         user: User,
@@ -331,6 +348,10 @@ impl Load {
             },
             Call::Delete { space } => Workload::Delete {
                 keys: space.keys()?,
+            },
+            Call::Queue { space, ask } => Workload::Queue {
+                keys: space.keys()?,
+                ask: *ask,
             },
             Call::Login { user, wrong } => Workload::Login {
                 user: user.clone(),

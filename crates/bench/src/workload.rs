@@ -10,6 +10,7 @@ use tenet_proto::etcdserverpb::{
 use crate::gateway;
 use crate::key::{Keys, LeaseIds, Values};
 use crate::login::{self, User};
+use crate::queue::Ask;
 use crate::wire::{self, CallError};
 
 /// The operations of a run. The request depends only on the operation's number, so a run can be
@@ -34,6 +35,8 @@ pub(crate) enum Workload {
         serializable: bool,
         limit: u32,
     },
+    /// Finds one key among all with their prefix.
+    Queue { keys: Keys, ask: Ask },
     /// Fetches a token, or fails to with a wrong password.
     Login { user: User, wrong: bool },
 }
@@ -43,9 +46,9 @@ impl Workload {
     pub(crate) fn path(&self) -> &'static str {
         match self {
             Workload::Put { .. } => "/etcdserverpb.KV/Put",
-            Workload::Txn { .. } => "/etcdserverpb.KV/Txn",
+            Workload::Txn { .. } | Workload::Queue { ask: Ask::Lock, .. } => "/etcdserverpb.KV/Txn",
             Workload::Delete { .. } => "/etcdserverpb.KV/DeleteRange",
-            Workload::Range { .. } => "/etcdserverpb.KV/Range",
+            Workload::Range { .. } | Workload::Queue { .. } => "/etcdserverpb.KV/Range",
             Workload::Login { .. } => login::AUTHENTICATE,
         }
     }
@@ -108,6 +111,7 @@ impl Workload {
                 key: keys.key(keys.number(operation)),
                 ..Default::default()
             }),
+            Workload::Queue { keys, ask } => ask.request(keys, operation),
             Workload::Login { user, wrong: false } => user.login(),
             Workload::Login { user, wrong: true } => user.wrong_login(operation),
         }

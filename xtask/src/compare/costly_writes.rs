@@ -1,4 +1,4 @@
-//! Measures writes that need more than the index, and how much they delay others.
+//! Measures writes that need more than the index, and how much they and other long work delay puts.
 
 use std::thread;
 use std::time::Duration;
@@ -36,10 +36,16 @@ pub(super) fn costly_writes(
         "other puts, 1,000/s, beside those on a slow disk",
         "other puts, 1,000/s, while a delete returns 1,000 values from a slow disk",
         "put of a user on a lease with 10,000 keys, 100 clients",
+        "other puts, 1,000/s, beside a snapshot with 200,000 leases",
+        "other puts, 1,000/s, while 50,000 watches of one key begin and end",
     ];
     let cold = return_cold_values(&contender.start(repo)?, bench)?;
     let leased = put_on_large_lease(&users::start(repo, contender, bench)?, bench)?;
-    let all = scenarios.into_iter().zip(cold.into_iter().chain([leased]));
+    let saved = save_many_leases(&contender.start(repo)?, bench)?;
+    let watched = end_many_watches(&contender.start(repo)?, bench)?;
+    let all = scenarios
+        .into_iter()
+        .zip(cold.into_iter().chain([leased, saved, watched]));
     Ok(all
         .map(|(scenario, report)| Measured { scenario, report })
         .collect())
@@ -80,13 +86,39 @@ fn other_puts<T>(
 ) -> Result<Value, Failure> {
     cool_down(bench)?;
     with_slow_disk(server.process_id(), &server.data(), SLOW_DISK, || {
-        let words = "put --prefix x --conns 2 --clients 1000 --rate 1000 --duration 4s";
-        let puts = bench.start(server, words)?;
-        // Their warm-up.
-        thread::sleep(Duration::from_secs(1));
-        work()?;
-        puts.report()
+        puts_beside(server, bench, 4, work)
     })
+}
+
+fn puts_beside<T>(
+    server: &Server,
+    bench: &Bench,
+    seconds: u32,
+    work: impl FnOnce() -> Result<T, Failure>,
+) -> Result<Value, Failure> {
+    let words = "put --prefix x --conns 2 --clients 1000 --rate 1000";
+    let puts = bench.start(server, &format!("{words} --duration {seconds}s"))?;
+    // Their warm-up must be over.
+    thread::sleep(Duration::from_millis(1_500));
+    work()?;
+    puts.report()
+}
+
+fn save_many_leases(server: &Server, bench: &Bench) -> Result<Value, Failure> {
+    let leases = if bench.quick { 10_000 } else { 200_000 };
+    bench.run(
+        server,
+        &format!("lease --part grant --leases {leases} --ttl 3600"),
+    )?;
+    bench.settle();
+    puts_beside(server, bench, 4, || {
+        bench.client(server, "snapshot save /dev/null")
+    })
+}
+
+fn end_many_watches(server: &Server, bench: &Bench) -> Result<Value, Failure> {
+    let words = "watch --watchers 50000 --target one --total 1";
+    puts_beside(server, bench, 8, || bench.run(server, words))
 }
 
 fn put_on_large_lease(server: &Server, bench: &Bench) -> Result<Value, Failure> {

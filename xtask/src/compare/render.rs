@@ -165,6 +165,9 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.starts_with("watches kept") => &[RESIDENT],
         scenario if scenario.starts_with("watches of history") => &[CPU, THROUGHPUT],
         scenario if scenario.starts_with("watches") => &[CPU, THROUGHPUT, P50, P99, PEAK],
+        scenario if scenario.ends_with("200,000 leases") => &[P99, SLOWEST],
+        scenario if scenario.ends_with("begin and end") => &[P99, SLOWEST],
+        scenario if scenario.starts_with("queue") || scenario.contains("a lock") => &[CPU, P50],
         scenario if scenario.starts_with("other puts") => &[P50, P99],
         scenario if scenario.starts_with("Go clients") => &[P50, P99],
         scenario if scenario.contains("is revoked") => &[REVOKE, P999, SLOWEST],
@@ -208,7 +211,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `overload`, `lists`, `store`, `short`, `threads`, `costly-writes` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
@@ -254,6 +257,7 @@ fn section(raw: &Value) -> String {
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
+        Some("queues") => super::queues::METHOD.to_owned() + &servers_table(raw),
         Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),
         Some("bare-disk") => windows_table(super::bare_disk::METHOD, &[], raw),
         Some("others") => others_table(raw),

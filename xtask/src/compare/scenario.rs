@@ -6,8 +6,8 @@ use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
-    bare_disk, costly_writes, costs, fan_out, lists, others, overload, stalls, store, threads,
-    users,
+    bare_disk, costly_writes, costs, fan_out, lists, others, overload, queues, renewals, stalls,
+    store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -73,6 +73,11 @@ pub(super) const GROUPS: &[Group] = &[
         run: cluster_leases,
     },
     Group {
+        name: "renewals",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: renewals::renewals,
+    },
+    Group {
         name: "overload",
         kinds: BOTH,
         run: overload::overload,
@@ -131,6 +136,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "costly-writes",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: costly_writes::costly_writes,
+    },
+    Group {
+        name: "queues",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: queues::queues,
     },
     Group {
         name: "others",
