@@ -67,7 +67,7 @@ impl PeerTransport for Peers {
         let (node, client) = (self.node.clone(), self.client.clone());
         let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
             let (client, urls) = (client.clone(), urls_of(&node, leader));
-            Box::pin(async move { flat(client.keep_alive_all(&urls, &leases).await) })
+            Box::pin(async move { shared(client.keep_alive_all(&urls, &leases).await) })
         };
         let (node, client) = (self.node.clone(), self.client.clone());
         let renewals = self.renewals.clone();
@@ -137,6 +137,15 @@ async fn renew_alone(
         .await
 }
 
+/// The result of a request for several streams. The leader may refuse it because of one lease, which must
+/// not keep the others from being renewed.
+fn shared(answered: Result<Result<Option<Vec<i64>>, LeaseError>, CallError>) -> Renewed {
+    match answered {
+        Ok(Err(LeaseError::Timeout | LeaseError::Other(_))) => Ok(None),
+        answered => flat(answered),
+    }
+}
+
 fn flat<T>(answered: Result<Result<T, LeaseError>, CallError>) -> Result<T, ForwardError> {
     match answered {
         Ok(Ok(answer)) => Ok(answer),
@@ -148,3 +157,15 @@ fn flat<T>(answered: Result<Result<T, LeaseError>, CallError>) -> Result<T, Forw
 
 /// Checks at compile time that [`Peers`] is also the transport of the runtime.
 const _: fn(Arc<Peers>) -> Arc<dyn PeerTransport> = |peers| peers;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn streams_ask_by_themselves_after_a_refusal_that_may_concern_only_one() {
+        let full = LeaseError::Other(ApiError::RequestTooManyRequests.text().into());
+        assert_eq!(shared(Ok(Err(full))), Ok(None));
+        assert!(shared(Ok(Err(LeaseError::NotPrimary))).is_err());
+    }
+}
