@@ -257,6 +257,7 @@ fn section(raw: &Value) -> String {
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
+        Some("renewals") => super::renewals::METHOD.to_owned() + &servers_table(raw),
         Some("queues") => super::queues::METHOD.to_owned() + &servers_table(raw),
         Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),
         Some("bare-disk") => windows_table(super::bare_disk::METHOD, &[], raw),

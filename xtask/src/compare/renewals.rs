@@ -6,6 +6,12 @@ use super::server::{Contender, Server};
 use crate::Failure;
 use crate::repo::Repo;
 
+/// What the document says about the group.
+pub(super) const METHOD: &str = "\
+Each client has a stream, and renews one lease at a time. Tenet's leader first confirms with a quorum that it still leads, which a single client waits for. etcd's skips that while its ticks are on time.
+
+";
+
 /// Each with its clients, which have a stream each, and the number of renewals.
 const SCENARIOS: [(&str, u64, u64); 2] = [
     (
