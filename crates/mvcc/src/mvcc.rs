@@ -11,7 +11,9 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, Revision, Term};
-use tenet_store::{Chunks, Cut, Done, Job, ReadError, ScrubStep, Scrubbed, SideContents, Store};
+use tenet_store::{
+    Chunks, Cut, Done, Job, ReadError, Rev, ScrubStep, Scrubbed, SideContents, Store,
+};
 
 /// The writer's side of the key-value store, owned by the applier.
 #[derive(Debug)]
@@ -106,6 +108,12 @@ impl Mvcc {
     /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes no result.
     pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
         self.paths = self.tree.prefetch(keys);
+    }
+
+    /// Like [`Mvcc::prefetch`]. Returns a guess of the revisions that writes of these keys will supersede.
+    pub fn prefetch_revisions<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) -> Vec<Rev> {
+        self.prefetch(keys);
+        self.tree.revisions_at(&self.paths).collect()
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with

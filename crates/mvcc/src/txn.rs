@@ -1,6 +1,6 @@
 //! Write transactions.
 
-use crate::index::{KeyRange, PREFETCH_KEYS_MAX, Path};
+use crate::index::{Change, KeyRange, PREFETCH_KEYS_MAX, Path};
 use crate::range::Reader;
 use crate::record::{self, Numbers};
 use crate::{KeyMeta, Mvcc, MvccError, RangeResult};
@@ -70,8 +70,13 @@ impl<'a> WriteTxn<'a> {
 
     /// Writes a key.
     pub fn put(&mut self, key: &Bytes, value: &Bytes, lease: LeaseId) {
+        self.replace(key, value, lease);
+    }
+
+    /// Like [`WriteTxn::put`]. Returns the revision that the key had if it was alive, and its new one.
+    pub fn replace(&mut self, key: &[u8], value: &[u8], lease: LeaseId) -> (Option<Rev>, Rev) {
         let rev = self.next_rev();
-        let entry = self.mvcc.tree.put(key, rev, self.mvcc.paths.take(key));
+        let Change { entry, superseded } = self.mvcc.tree.put(key, rev, self.mvcc.paths.take(key));
         let numbers = Numbers {
             create: entry.create,
             modified: rev.main,
@@ -81,15 +86,18 @@ impl<'a> WriteTxn<'a> {
         self.mvcc.store.append(rev, false, |out| {
             record::encode(out, key, value, &numbers);
         });
+        (superseded, rev)
     }
 
     /// Deletes a key. Returns whether it existed.
     pub fn delete(&mut self, key: &Bytes) -> bool {
-        if self.head(key).is_none() {
-            return false;
-        }
-        self.delete_live(key);
-        true
+        self.remove(key).is_some()
+    }
+
+    /// Like [`WriteTxn::delete`]. Returns the revision that the key had.
+    pub fn remove(&mut self, key: &[u8]) -> Option<Rev> {
+        self.head(key)?;
+        self.delete_at(key, None).0
     }
 
     /// Deletes a key that is known to be alive, which saves a lookup.
@@ -100,11 +108,12 @@ impl<'a> WriteTxn<'a> {
         self.delete_at(key, None);
     }
 
-    /// The same for many keys. It is fastest if they ascend.
+    /// The same for many keys. It is fastest if they ascend. Returns the revisions that they had.
     ///
     /// # Panics
     /// If a key is not alive.
-    pub fn delete_all_live(&mut self, keys: &[Bytes]) {
+    pub fn delete_all_live(&mut self, keys: &[Bytes]) -> Vec<Rev> {
+        let mut superseded = Vec::with_capacity(keys.len());
         let (mut next, mut neighbours) = (None, 0);
         for group in keys.chunks(PREFETCH_KEYS_MAX) {
             // Keys that follow each other in the index need no search.
@@ -112,22 +121,24 @@ impl<'a> WriteTxn<'a> {
                 self.mvcc.prefetch(group.iter().map(|key| &key[..]));
             }
             for key in group {
-                let path = self.delete_at(key, next);
+                let (old, path) = self.delete_at(key, next);
+                superseded.extend(old);
                 neighbours += usize::from(path == next);
                 next = path.map(Path::next_key);
             }
         }
+        superseded
     }
 
-    /// Returns where the key was. `guess` is for a key that was not prefetched.
-    fn delete_at(&mut self, key: &[u8], guess: Option<Path>) -> Option<Path> {
+    /// Returns the revision that the key had, and where it was. `guess` is for a key that was not prefetched.
+    fn delete_at(&mut self, key: &[u8], guess: Option<Path>) -> (Option<Rev>, Option<Path>) {
         let rev = self.next_rev();
         let guess = self.mvcc.paths.take(key).or(guess);
-        let path = self.mvcc.tree.delete(key, rev, guess);
+        let (change, path) = self.mvcc.tree.delete(key, rev, guess);
         self.mvcc.store.append(rev, true, |out| {
             record::encode(out, key, &[], &Numbers::default());
         });
-        path
+        (change.superseded, path)
     }
 
     /// The newest state of a live key, own writes included.
@@ -294,6 +305,34 @@ mod tests {
         }
         let is_left = keys.map(|key| mvcc.paths.take(&key).is_some());
         assert_eq!(is_left, [false, true]);
+    }
+
+    #[test]
+    fn writes_return_the_revisions_that_a_prefetch_and_a_view_have_found() {
+        let keys = ["a", "b", "c", "d"].map(Bytes::from);
+        let mut mvcc = Mvcc::default();
+        let mut txn = mvcc.begin();
+        for key in [0, 1, 2, 0, 1, 2].map(|at| &keys[at]) {
+            txn.put(key, &Bytes::new(), LeaseId(0));
+        }
+        txn.end();
+        mvcc.publish(Default::default(), Default::default());
+        let [a, b, c] = [3, 4, 5].map(|sub| Rev::new(2, sub));
+        let found = mvcc.views().load().revisions_of(&keys);
+        assert_eq!(found, [Some(a), Some(b), Some(c), None]);
+        assert_eq!(
+            mvcc.prefetch_revisions(keys.iter().map(|key| &key[..])),
+            [a, b, c]
+        );
+        let mut txn = mvcc.begin();
+        assert_eq!(
+            txn.replace(b"a", b"", LeaseId(0)),
+            (Some(a), Rev::new(3, 0))
+        );
+        assert_eq!([b"b", b"b"].map(|key| txn.remove(key)), [Some(b), None]);
+        assert_eq!(txn.delete_all_live(&keys[2..3]), [c]);
+        assert_eq!(txn.replace(b"b", b"", LeaseId(0)).0, None);
+        txn.end();
     }
 
     #[test]

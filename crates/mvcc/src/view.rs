@@ -1,7 +1,7 @@
 //! The readers' side of the key-value store: published views.
 
 use crate::hash::{self, CompactionHashes, HashJob, Visibility};
-use crate::index::{KeyRange, SharedTree};
+use crate::index::{KeyRange, PREFETCH_KEYS_MAX, SharedTree};
 use crate::range::Reader;
 use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
 use arc_swap::ArcSwap;
@@ -10,7 +10,7 @@ use tenet_base::crc::{self, Combiner};
 use tenet_base::{Index, Revision, Term};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
-use tenet_store::{CachedView, ReadMode, Records};
+use tenet_store::{CachedView, ReadMode, Records, Rev};
 
 /// Gives readers the newest published [`View`]. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -42,6 +42,19 @@ pub struct View {
 }
 
 impl View {
+    /// The revision of each of these keys, or `None` if it is not alive.
+    #[must_use]
+    pub fn revisions_of(&self, keys: &[impl AsRef<[u8]>]) -> Vec<Option<Rev>> {
+        let mut revs = Vec::with_capacity(keys.len());
+        for group in keys.chunks(PREFETCH_KEYS_MAX) {
+            let group = group.iter().map(AsRef::as_ref);
+            let mut paths = self.tree.prefetch(group.clone());
+            let heads = group.map(|key| self.tree.head_by(key, paths.take(key)));
+            revs.extend(heads.map(|head| Some(head?.rev())));
+        }
+        revs
+    }
+
     pub(crate) fn reader<R: Records>(&self, records: R) -> Reader<'_, R> {
         Reader {
             tree: &self.tree,

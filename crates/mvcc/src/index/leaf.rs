@@ -11,7 +11,7 @@ use super::entries::{Entries, EntriesLayout, EntriesWriter};
 use super::leaf_keys::{Keys, KeysLayout};
 use super::recent::{Overwrite, Recent, Write};
 use super::starts::Starts;
-use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
+use super::{Change, Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::ops::Range;
 use tenet_base::search::partition_point;
 use tenet_store::Rev;
@@ -185,17 +185,20 @@ impl Leaf {
         (number > 0 || !self.continues()) && self.keys().has_at(number, key)
     }
 
-    /// Adds an overwrite in place, and returns its entry. `None` if the key is not alive, or there is no
-    /// space. The leaf must have the head of the key.
+    /// Adds an overwrite in place. `None` if the key is not alive, or there is no space. The leaf must have
+    /// the head of the key.
     #[inline]
-    pub(super) fn overwrite(&self, new: Overwrite) -> Option<Entry> {
+    pub(super) fn overwrite(&self, new: Overwrite) -> Option<Change> {
         let head = self.entries().at(self.start_of(new.key.into()));
         let head = self.with_overwrites(head, Rev::MAX);
         if head.tombstone || self.len() >= LEAF_ENTRIES_MAX {
             return None;
         }
         self.recent().add_overwrite(new)?;
-        Some(new.entry(&head, 1))
+        Some(Change {
+            entry: new.entry(&head, 1),
+            superseded: Some(head.rev()),
+        })
     }
 
     /// Writes `key`, which belongs before key number `above`, in place, and returns its entry. `None` if it

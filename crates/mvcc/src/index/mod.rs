@@ -246,9 +246,17 @@ impl Deref for SharedTree {
     }
 }
 
+/// What a write has done to its key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Change {
+    pub(crate) entry: Entry,
+    /// The revision that the key had, if it was alive.
+    pub(crate) superseded: Option<Rev>,
+}
+
 /// The result of a write into a subtree.
 struct Written {
-    entry: Entry,
+    change: Change,
     split: Option<(Sep, Child)>,
 }
 
@@ -338,19 +346,21 @@ impl Tree {
         guess?.confirmed(&self.root, key)
     }
 
-    /// Writes `key` at `rev`, which must be above all revisions in the tree. Returns the new entry.
-    /// `guess` saves a search if it is right.
-    pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Entry {
+    /// Writes `key` at `rev`, which must be above all revisions in the tree. `guess` saves a search if it
+    /// is right.
+    pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Change {
         let located = self.locate(key, guess);
         let in_place = located.and_then(|at| match at.path.place() {
             Ok(_) => self.overwrite_in_place(at, rev, false),
-            Err(above) => at.leaf.add_key(above, key, rev).inspect(|entry| {
-                self.update_summaries(at.path, |sum| sum.add_entry(entry, true));
+            Err(above) => at.leaf.add_key(above, key, rev).map(|entry| {
+                self.update_summaries(at.path, |sum| sum.add_entry(&entry, true));
+                let superseded = None;
+                Change { entry, superseded }
             }),
         });
-        if let Some(entry) = in_place {
+        if let Some(change) = in_place {
             self.count_write(rev);
-            return entry;
+            return change;
         }
         self.write(key, rev, located.map(|at| at.path), |head| {
             Entry::after(head, rev)
@@ -358,25 +368,30 @@ impl Tree {
     }
 
     /// Writes a tombstone for `key`, which must be alive. `guess` saves a search if it is right.
-    /// Returns where the key was.
-    pub(crate) fn delete(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Option<Path> {
+    /// Also returns where the key was.
+    pub(crate) fn delete(
+        &mut self,
+        key: &[u8],
+        rev: Rev,
+        guess: Option<Path>,
+    ) -> (Change, Option<Path>) {
         let located = self.locate(key, guess);
         let path = located.map(|at| at.path);
         if let Some(at) = located
-            && self.overwrite_in_place(at, rev, true).is_some()
+            && let Some(change) = self.overwrite_in_place(at, rev, true)
         {
             self.update_summaries(at.path, |sum| sum.delete_key(rev));
             self.count_write(rev);
-            return path;
+            return (change, path);
         }
-        self.write(key, rev, path, |head| {
+        let change = self.write(key, rev, path, |head| {
             assert!(
                 head.is_some_and(|head| !head.tombstone),
                 "tombstone at {rev} for a key that is not alive"
             );
             Entry::new(rev, 0, 0, true)
         });
-        path
+        (change, path)
     }
 
     /// Writes an entry of `key` that the caller has validated, above all revisions in the tree.
@@ -414,9 +429,9 @@ impl Tree {
 
     /// Adds an overwrite to its leaf, and flags the path to it. `None` is always safe: the leaf is copied then.
     #[inline(always)]
-    fn overwrite_in_place(&self, at: Located<'_>, rev: Rev, tombstone: bool) -> Option<Entry> {
+    fn overwrite_in_place(&self, at: Located<'_>, rev: Rev, tombstone: bool) -> Option<Change> {
         let key = at.path.place().ok()? as u16;
-        let entry = at.leaf.overwrite(Overwrite {
+        let change = at.leaf.overwrite(Overwrite {
             rev,
             key,
             tombstone,
@@ -425,7 +440,7 @@ impl Tree {
             let subtrees = at.path.follow(&self.root);
             subtrees.for_each(|child| child.overwritten.set());
         }
-        Some(entry)
+        Some(change)
     }
 
     #[inline]
@@ -446,7 +461,7 @@ impl Tree {
         rev: Rev,
         path: Option<Path>,
         make: impl FnOnce(Option<&Entry>) -> Entry,
-    ) -> Entry {
+    ) -> Change {
         let written = write(&mut self.root, key, path.unwrap_or_default(), make);
         self.count_write(rev);
         if let Some((sep, right)) = written.split {
@@ -454,7 +469,7 @@ impl Tree {
             let seps = std::iter::once(sep.as_ref());
             self.root = Child::new(Inner::build(seps, [left, right]));
         }
-        written.entry
+        written.change
     }
 }
 
@@ -469,8 +484,9 @@ fn write(
         Node::Leaf(leaf) => {
             let place = leaf.keys().find(key);
             let head = leaf.head(place, key, Rev::MAX);
-            let was_live = head.is_some_and(|head| !head.tombstone);
+            let superseded = head.filter(|head| !head.tombstone).map(|head| head.rev());
             let entry = make(head.as_ref());
+            let change = Change { entry, superseded };
             *leaf = leaf.with_head(place, key, entry);
             if leaf.is_too_large() {
                 let right;
@@ -479,21 +495,24 @@ fn write(
                 let sep = Sep::between(left_end, right.key_of(0), right.entries().at(0).rev());
                 let split = Some((sep, Child::new(right)));
                 child.summarize();
-                return Written { entry, split };
+                return Written { change, split };
             }
             child.sum.update(|sum| {
-                sum.live -= u64::from(was_live);
+                sum.live -= u64::from(superseded.is_some());
                 sum.add_entry(&entry, true);
                 sum.entries = leaf.entries().len() as u64;
             });
-            Written { entry, split: None }
+            Written {
+                change,
+                split: None,
+            }
         }
         Node::Inner(inner) => {
             let inner = Arc::make_mut(inner);
             let at = path.pop_front().unwrap_or_else(|| inner.child_of_head(key));
             debug_assert_eq!(at, inner.child_of_head(key));
             let before = inner.children[at].sum.get();
-            let Written { entry, split } = write(&mut inner.children[at], key, path, make);
+            let Written { change, split } = write(&mut inner.children[at], key, path, make);
             let Some((sep, right)) = split else {
                 let after = inner.children[at].sum.get();
                 child.sum.update(|sum| {
@@ -501,7 +520,10 @@ fn write(
                     sum.live = sum.live + after.live - before.live;
                     sum.liveness_changed = sum.liveness_changed.max(after.liveness_changed);
                 });
-                return Written { entry, split: None };
+                return Written {
+                    change,
+                    split: None,
+                };
             };
             inner.insert(at, &sep, right);
             let split = inner.is_too_large().then(|| {
@@ -509,7 +531,7 @@ fn write(
                 (sep, Child::new(right))
             });
             child.summarize();
-            Written { entry, split }
+            Written { change, split }
         }
     }
 }

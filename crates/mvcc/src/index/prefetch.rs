@@ -10,6 +10,7 @@ use std::hint::black_box;
 use std::ops::Range;
 use tenet_base::cache_lines::load;
 use tenet_base::key_head::{HEAD_BYTES, head};
+use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
@@ -70,6 +71,18 @@ impl Tree {
             (found.marks, found.left) = (keys.map(mark), 0..count);
         }
         found
+    }
+
+    /// The newest revisions that the leaves at the ends of these paths have for their keys. Nothing may
+    /// have been written since they were found.
+    pub(crate) fn revisions_at(&self, paths: &Paths) -> impl Iterator<Item = Rev> {
+        paths.paths[paths.left.clone()].iter().filter_map(|path| {
+            let number = path.place().ok()?;
+            match &path.end(&self.root)?.node {
+                Node::Leaf(leaf) => Some(leaf.find(number, Rev::MAX, Rev::MAX)?.rev()),
+                Node::Inner(_) => None,
+            }
+        })
     }
 
     fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {

@@ -73,10 +73,13 @@ impl Twin {
                 found => Err(found),
             });
             assert_eq!(judged, Ok(()));
-        } else if delete {
-            self.tree.delete(key, rev, guess);
         } else {
-            assert_eq!(plain(&self.tree.put(key, rev, guess)), entry);
+            let change = match delete {
+                true => self.tree.delete(key, rev, guess).0,
+                false => self.tree.put(key, rev, guess),
+            };
+            assert_eq!(plain(&change.entry), entry);
+            assert_eq!(change.superseded, head.map(|head| head.rev()));
         }
         self.model.insert((key.to_vec(), Reverse(rev)), entry);
     }

@@ -124,7 +124,7 @@ fn follow(tree: &mut Tree, paths: &mut Paths, key: &[u8], change: &Change) -> Re
         tree.set(key, rev, Entry::new(rev, 0, 0, false));
         return Ok(());
     }
-    let entry = tree.put(key, rev, paths.take(key));
+    let entry = tree.put(key, rev, paths.take(key)).entry;
     if (numbers.create, numbers.modified, numbers.version)
         != (entry.create, rev.main, entry.version)
     {
