@@ -38,6 +38,9 @@ pub const BATCHES_HANDED_OVER_MAX: usize = 64;
 /// Runs of entries that have left the log in memory and wait for a worker to free them. The consensus thread
 /// frees further ones itself.
 pub const FORGOTTEN_RUNS_HANDED_OVER_MAX: usize = 2;
+/// Exports, lists of a lease's keys and ends of large watch streams that run on blocking threads. The thread that
+/// has a further one does it itself.
+pub const LONG_WORK_HANDED_OVER_MAX: usize = 64;
 
 /// Entries applied between two truncations of the log (`--snapshot-count`).
 pub const SNAPSHOT_COUNT: u64 = 10_000;

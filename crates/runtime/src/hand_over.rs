@@ -1,5 +1,6 @@
 //! Moves work that needs no order from the thread of an actor to a worker, of which there are more.
 
+use tenet_base::limits::LONG_WORK_HANDED_OVER_MAX;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
@@ -14,12 +15,20 @@ pub(crate) fn hand_over(permits: &'static Semaphore, work: impl FnOnce() + Send 
     });
 }
 
-/// Gives `work` that would keep a worker from its connections to a blocking thread.
+/// The same for work that would keep a worker from its connections. It goes to a blocking thread.
 pub(crate) fn hand_over_long(work: impl FnOnce() + Send + 'static) {
-    match Handle::try_current() {
-        Ok(runtime) => drop(runtime.spawn_blocking(work)),
-        Err(_) => work(),
-    }
+    static PERMITS: Semaphore = Semaphore::const_new(LONG_WORK_HANDED_OVER_MAX);
+    hand_over_blocking(&PERMITS, work);
+}
+
+fn hand_over_blocking(permits: &'static Semaphore, work: impl FnOnce() + Send + 'static) {
+    let (Ok(runtime), Ok(permit)) = (Handle::try_current(), permits.try_acquire()) else {
+        return work();
+    };
+    runtime.spawn_blocking(move || {
+        work();
+        drop(permit);
+    });
 }
 
 #[cfg(test)]
@@ -38,6 +47,24 @@ mod tests {
             assert_eq!(Vec::from_iter(done.try_iter()), [2, 3]);
             drop(PERMITS.acquire_many(2).await);
             assert_eq!(done.try_iter().count(), 2);
+        }
+    }
+
+    #[tokio::test]
+    async fn long_work_leaves_the_thread_until_too_much_is_under_way() {
+        static PERMITS: Semaphore = Semaphore::const_new(1);
+        let (own, (sender, done)) = (std::thread::current().id(), std::sync::mpsc::channel());
+        let work = || {
+            let sender = sender.clone();
+            move || sender.send(std::thread::current().id() == own).unwrap()
+        };
+        for _ in 0..2 {
+            let all = PERMITS.acquire().await;
+            hand_over_blocking(&PERMITS, work());
+            assert_eq!(done.try_recv(), Ok(true));
+            drop(all);
+            hand_over_blocking(&PERMITS, work());
+            assert_eq!(done.recv(), Ok(false));
         }
     }
 }
