@@ -598,13 +598,12 @@ fn assemble<W: Waiter>(
         Arc::clone(&ids),
         options.auto_compaction,
     );
-    let leases = state.leases();
     let lessor = Arc::new(Lessor::new(
         identity.member,
         lease_options(options),
         Arc::clone(&progress),
         Arc::clone(&ids),
-        leases.map(|(id, lease)| (id, lease.ttl_s, lease.remaining_s)),
+        state.lease_times(),
     ));
     let tokens = Arc::new(Tokens::new(options.token_ttl_ms));
     let applier_options = applier_options(options);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tenet_base::{Index, MemberId};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, Member};
-use tenet_state::{Export, ExportJob, HashJob, Response};
+use tenet_state::{Export, ExportJob, HashJob, LeaseKeys, Response};
 use tenet_store::ReadMode;
 
 /// The result of a request to an actor.
@@ -55,6 +55,11 @@ pub trait Waiter: Send + Sized {
     /// Runs `job` and delivers its export, now or soon on another thread. The applier waits meanwhile.
     fn complete_export(self, job: ExportJob) {
         self.complete(Ok(Outcome::Export(Box::new(job.run()))));
+    }
+
+    /// Lists and delivers the keys of a lease, now or soon on another thread. The applier waits meanwhile.
+    fn complete_lease_keys(self, keys: LeaseKeys) {
+        self.complete(Ok(Outcome::LeaseKeys(Some(keys.to_vec()))));
     }
 }
 

@@ -8,12 +8,14 @@ use std::time::Instant;
 use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
 use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
-use tenet_state::{ExportJob, Response};
+use tenet_state::{ExportJob, LeaseKeys, Response};
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
 /// it takes from the applier.
 const HANDED_OVER_ENTRIES_MIN: usize = 4;
+/// The same for the keys of a lease, which a blocking thread lists.
+const HANDED_OVER_KEYS_MIN: usize = 256;
 
 type Unread = Option<Arc<UnreadValues>>;
 type Answer = (Result<Outcome, ApiError>, Unread, Option<Steps>);
@@ -93,7 +95,69 @@ impl Waiter for TaskWaiter {
     fn complete_export(self, job: ExportJob) {
         hand_over_long(move || self.complete(Ok(Outcome::Export(Box::new(job.run())))));
     }
+
+    fn complete_lease_keys(self, keys: LeaseKeys) {
+        let are_many = keys.cost() >= HANDED_OVER_KEYS_MIN;
+        let deliver = move || self.complete(Ok(Outcome::LeaseKeys(Some(keys.to_vec()))));
+        match are_many {
+            true => hand_over_long(deliver),
+            false => deliver(),
+        }
+    }
 }
 
 /// The writes of other members keep coming while the workers of this one are overloaded.
 static HANDED_OVER: Semaphore = Semaphore::const_new(BATCHES_HANDED_OVER_MAX);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_base::{LeaseId, MemberId, Term};
+    use tenet_proto::etcdserverpb::{InternalRaftRequest, LeaseGrantRequest, PutRequest};
+    use tenet_state::{Config, State};
+
+    fn lease_with(count: usize) -> LeaseKeys {
+        let mut state = State::new(Config {
+            member: MemberId(1),
+            min_lease_ttl_s: 2,
+            quota_bytes: 0,
+            learners_max: 1,
+        });
+        let grant = InternalRaftRequest {
+            lease_grant: Some(LeaseGrantRequest { ttl: 60, id: 7 }.into()),
+            ..InternalRaftRequest::default()
+        };
+        let puts = (0..count).map(|number| InternalRaftRequest {
+            put: Some(PutRequest {
+                key: number.to_string().into(),
+                lease: 7,
+                ..PutRequest::default()
+            }),
+            ..InternalRaftRequest::default()
+        });
+        for request in [grant].into_iter().chain(puts) {
+            let request = InternalRaftRequest { id: 1, ..request };
+            state
+                .apply(state.applied().0.next(), Term(1), &request)
+                .unwrap();
+        }
+        state.lease_keys(LeaseId(7)).unwrap()
+    }
+
+    #[test]
+    fn only_many_keys_of_a_lease_are_listed_on_a_blocking_thread() {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.max_blocking_threads(1).build().unwrap();
+        let _inside = runtime.enter();
+        for count in [3, HANDED_OVER_KEYS_MIN] {
+            let (release, held) = std::sync::mpsc::channel::<()>();
+            runtime.spawn_blocking(move || held.recv());
+            let (waiter, Answered(answer)) = TaskWaiter::new();
+            waiter.complete_lease_keys(lease_with(count));
+            assert_eq!(answer.is_empty(), count == HANDED_OVER_KEYS_MIN);
+            drop(release);
+            let (result, ..) = runtime.block_on(answer).unwrap();
+            assert!(matches!(result, Ok(Outcome::LeaseKeys(Some(keys))) if keys.len() == count));
+        }
+    }
+}

@@ -174,7 +174,7 @@ impl State {
             bytes: disk.read_at(&path, 0, opened.manifest.tables.bytes as usize)?,
             offset: 0,
         };
-        let tables = read_tables(&config, &mut source)?;
+        let mut tables = read_tables(&config, &mut source)?;
         let cut = opened.manifest.cut;
         if (tables.applied, tables.term) != (cut.applied, cut.term) {
             return Err(RecoverError::Mixed {
@@ -184,6 +184,10 @@ impl State {
             });
         }
         let mvcc = Mvcc::recover(disk, opened)?;
+        let restored = tables
+            .leases
+            .finish_restore(&mvcc.views().load(), disk.cores());
+        restored.map_err(|reason| source.damaged(0, reason))?;
         Ok(State::of(config, mvcc, tables))
     }
 

@@ -14,6 +14,7 @@ use crate::tables::{
 use crate::version::Version;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use tenet_base::cores::OneCore;
 use tenet_base::disk::Scratch;
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_mvcc::ImportError as KeyError;
@@ -197,11 +198,13 @@ impl Import {
             scheduled,
             same_log: _,
         } = self;
+        let mvcc = keys.finish(finished.max(scheduled), tables.applied, tables.term);
         for (key, lease) in leased {
             // As in etcd, a key whose lease is gone stays without one.
             let _ = tables.leases.restore_key(&key, lease);
         }
-        let mvcc = keys.finish(finished.max(scheduled), tables.applied, tables.term);
+        let restored = tables.leases.finish_restore(&mvcc.views().load(), &OneCore);
+        restored.expect("each of these keys was taken once, from its newest record");
         State::of(config, mvcc, tables)
     }
 }

@@ -109,8 +109,9 @@ impl<'a> Writer<'a> {
         self.counts.ranges += u64::from(keeps || request.prev_kv);
         self.counts.puts += 1;
         self.counts.put_bytes += (request.key.len() + value.len()) as u64;
-        self.txn.put(&request.key, value, LeaseId(lease));
-        self.leases.attach_key(&request.key, LeaseId(lease));
+        let (mut old, new) = self.txn.replace(&request.key, value, LeaseId(lease));
+        self.leases.detach(old.as_mut_slice());
+        self.leases.attach(new, &request.key, LeaseId(lease));
         Ok(PutResponse {
             header: self.header(),
             prev_kv: previous.filter(|_| request.prev_kv),
@@ -130,10 +131,7 @@ impl<'a> Writer<'a> {
             i64::from(self.delete(&request.key))
         } else {
             let keys = self.txn.keys(&request.key, &request.range_end);
-            self.txn.delete_all_live(&keys);
-            if let Some((first, last)) = keys.first().zip(keys.last()) {
-                self.leases.detach_range(first, last);
-            }
+            self.delete_all(&keys);
             keys.len() as i64
         };
         DeleteRangeResponse {
@@ -145,17 +143,20 @@ impl<'a> Writer<'a> {
 
     /// Deletes one key and detaches it from its lease. Returns whether it existed.
     pub(crate) fn delete(&mut self, key: &Bytes) -> bool {
-        let deleted = self.txn.delete(key);
-        if deleted {
-            self.leases.attach_key(key, LeaseId::ZERO);
-        }
-        deleted
+        let mut old = self.txn.remove(key);
+        self.leases.detach(old.as_mut_slice());
+        old.is_some()
     }
 
     /// Deletes the keys of a lease that is being revoked.
     pub(crate) fn delete_leased(&mut self, keys: &[Bytes]) {
         self.counts.deletes += keys.len() as u64;
-        self.txn.delete_all_live(keys);
+        self.delete_all(keys);
+    }
+
+    /// Deletes live keys and detaches them from their leases.
+    fn delete_all(&mut self, keys: &[Bytes]) {
+        self.leases.detach(&mut self.txn.delete_all_live(keys));
     }
 
     /// Runs a range that was checked. If no client awaits the response, only its header is made.

@@ -3,9 +3,10 @@
 //! There may be millions of leases and attached keys. The applier only takes a copy that shares its
 //! memory, and another thread encodes them.
 
+use crate::lease::Run;
 use crate::shared_map::SharedMap;
+use std::sync::Arc;
 use tenet_base::LeaseId;
-use tenet_base::key_head::head;
 use tenet_proto::leasepb;
 use tenet_proto::prost::Message as _;
 
@@ -15,30 +16,33 @@ pub(crate) type Entry = (Vec<u8>, Vec<u8>);
 #[derive(Clone, Debug)]
 pub(crate) enum LaterEntries {
     Encoded(Vec<Entry>),
-    /// The granted and the remaining time in seconds, by the bytes of the id.
+    /// The granted and the remaining time in seconds.
     Leases(SharedMap<(i64, i64)>),
-    LeasedKeys(SharedMap<LeaseId>),
+    LeasedKeys(Vec<Arc<Run>>),
 }
 
 impl LaterEntries {
-    /// The entries in key order. Each is encoded when it is taken.
+    /// The entries in key order, but leased keys in that of their revisions. Each is encoded when it is taken.
     pub(crate) fn encode(self) -> Box<dyn Iterator<Item = Entry> + Send> {
         match self {
             LaterEntries::Encoded(entries) => Box::new(entries.into_iter()),
             LaterEntries::Leases(times_s) => Box::new(times_s.into_entries().map(lease_entry)),
-            LaterEntries::LeasedKeys(ids) => {
-                let ids = ids.into_entries();
-                Box::new(ids.map(|(key, id)| (key, id.get().to_be_bytes().to_vec())))
-            }
+            LaterEntries::LeasedKeys(runs) => Box::new(runs.into_iter().flat_map(|run| {
+                Vec::from_iter(run.entries().map(|(key, id)| (key.to_vec(), id_bytes(id))))
+            })),
         }
     }
 }
 
-fn lease_entry((id, (ttl, remaining_ttl)): (Vec<u8>, (i64, i64))) -> Entry {
+fn id_bytes(id: LeaseId) -> Vec<u8> {
+    id.get().to_be_bytes().to_vec()
+}
+
+fn lease_entry((id, (ttl, remaining_ttl)): (LeaseId, (i64, i64))) -> Entry {
     let record = leasepb::Lease {
-        id: head(&id) as i64,
+        id: id.get(),
         ttl,
         remaining_ttl,
     };
-    (id, record.encode_to_vec())
+    (id_bytes(id), record.encode_to_vec())
 }

@@ -45,7 +45,7 @@ pub use durable::{HashJob, RecoverError};
 pub use export::{Export, ExportJob, TableBucket};
 pub use identity::{added_member_id, bootstrap_member_id, cluster_id};
 pub use import::{Import, ImportError, InitialCluster};
-pub use lease::Lease;
+pub use lease::{Lease, LeaseKeys};
 pub use members::{Member, promotion_json};
 pub use quota::{Quota, lease_grant_cost, put_cost, txn_cost};
 pub use read::{

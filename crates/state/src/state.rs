@@ -5,7 +5,7 @@ use crate::applied::{Applied, ConfApplied, Fatal};
 use crate::auth::{Access, Auth, Requester};
 use crate::counts::Counts;
 use crate::kv::Returned;
-use crate::lease::Lease;
+use crate::lease::{Lease, LeaseKeys};
 use crate::quota::Quota;
 use crate::tables::Tables;
 use crate::views::{ClusterView, StateView, StateViews};
@@ -59,8 +59,7 @@ impl State {
     }
 
     /// A state from its parts, published.
-    pub(crate) fn of(config: Config, mvcc: Mvcc, mut tables: Tables) -> Self {
-        tables.leases.finish_restore();
+    pub(crate) fn of(config: Config, mvcc: Mvcc, tables: Tables) -> Self {
         let view = StateView {
             kv: mvcc.views().load(),
             cluster: Arc::new(ClusterView::of(&tables)),
@@ -79,12 +78,13 @@ impl State {
 
     /// Like [`Mvcc::prefetch`], also for the leases of the keys.
     pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
-        if !self.tables.leases.has_many_keys() {
-            return self.mvcc.prefetch(keys);
+        match self.tables.leases.has_many_keys() {
+            true => self
+                .tables
+                .leases
+                .prefetch(&self.mvcc.prefetch_revisions(keys)),
+            false => self.mvcc.prefetch(keys),
         }
-        let keys = Vec::from_iter(keys.take(tenet_mvcc::PREFETCH_KEYS_MAX));
-        self.tables.leases.prefetch(&keys);
-        self.mvcc.prefetch(keys.into_iter());
     }
 
     /// Applies a committed entry that holds a request and returns its response.
@@ -258,15 +258,33 @@ impl State {
         self.tables.alarms.of_member(self.config.member, kind)
     }
 
-    /// The leases, by id.
+    /// The leases, by id, each like [`State::lease`].
     pub fn leases(&self) -> impl Iterator<Item = (LeaseId, &Lease)> {
         self.tables.leases.iter()
     }
 
-    /// One lease.
+    /// One lease, with a sorted copy of its keys, which writes have to update from then on.
+    /// [`State::lease_ttl_s`] and [`State::lease_keys`] leave no copy.
     #[must_use]
     pub fn lease(&self, id: LeaseId) -> Option<&Lease> {
         self.tables.leases.get(id)
+    }
+
+    /// Each lease with its granted time to live and the time left at its last checkpoint, in seconds.
+    pub fn lease_times(&self) -> impl Iterator<Item = (LeaseId, i64, i64)> + use<> {
+        self.tables.leases.times()
+    }
+
+    /// The granted time to live of a lease, in seconds.
+    #[must_use]
+    pub fn lease_ttl_s(&self, id: LeaseId) -> Option<i64> {
+        self.tables.leases.ttl_s(id)
+    }
+
+    /// The keys of a lease as they are now.
+    #[must_use]
+    pub fn lease_keys(&self, id: LeaseId) -> Option<LeaseKeys> {
+        self.tables.leases.keys(id)
     }
 
     /// The users and roles.
@@ -296,7 +314,7 @@ impl State {
         let check = |lease: &Lease| auth.check_keys(who, access, &lease.keys);
         match leases {
             Some(ids) => ids.iter().filter_map(|id| all.get(*id)).try_for_each(check),
-            None => all.iter().try_for_each(|(_, lease)| check(lease)),
+            None => auth.check_unsorted_keys(who, access, all.all_keys()),
         }
     }
 

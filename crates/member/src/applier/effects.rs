@@ -41,10 +41,10 @@ impl<W: Waiter> Applier<W> {
             // As in etcd, a grant that exceeds the quota returns an error, but the lease exists.
             Err(ApiError::NoSpace) => {
                 if let Some(grant) = &request.lease_grant
-                    && let Some(lease) = self.state.lease(LeaseId(grant.id))
+                    && let Some(ttl_s) = self.state.lease_ttl_s(LeaseId(grant.id))
                     && !self.lessor.knows(LeaseId(grant.id))
                 {
-                    self.lessor.granted(LeaseId(grant.id), lease.ttl_s);
+                    self.lessor.granted(LeaseId(grant.id), ttl_s);
                 }
             }
             _ => {}

@@ -584,9 +584,10 @@ impl<W: Waiter> Applier<W> {
 
     fn answer_lease_keys(&mut self) {
         for (id, waiter) in self.lease_keys.drain(..) {
-            let lease = self.state.lease(id);
-            let keys = lease.map(|lease| lease.keys.iter().cloned().collect());
-            waiter.complete(Ok(Outcome::LeaseKeys(keys)));
+            match self.state.lease_keys(id) {
+                Some(keys) => waiter.complete_lease_keys(keys),
+                None => waiter.complete(Ok(Outcome::LeaseKeys(None))),
+            }
         }
     }
 
@@ -617,9 +618,7 @@ impl<W: Waiter> Applier<W> {
         let view = self.state.views().load();
         self.check_watches(&view.cluster.auth);
         self.watches.jump(view.keys(Authorized::internal()));
-        let leases = self.state.leases();
-        self.lessor
-            .replace(leases.map(|(id, lease)| (id, lease.ttl_s, lease.remaining_s)));
+        self.lessor.replace(self.state.lease_times());
         self.progress.set_applied(index);
         self.progress.set_installing(false);
         out.members_changed = true;

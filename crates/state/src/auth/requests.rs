@@ -107,12 +107,13 @@ impl<'a> Checks<'a> {
     /// Checks the right to revoke a lease, which deletes its keys. A lease that does not exist
     /// passes.
     fn lease(&self, id: LeaseId) -> Checked {
-        let Some(lease) = self.leases.and_then(|leases| leases.get(id)) else {
-            return Ok(());
-        };
+        // Root comes first, so that the keys are not sorted for it.
         if self.auth.check_root(self.who).is_ok() {
             return Ok(());
         }
+        let Some(lease) = self.leases.and_then(|leases| leases.get(id)) else {
+            return Ok(());
+        };
         self.auth.check_keys(self.who, Access::Write, &lease.keys)
     }
 

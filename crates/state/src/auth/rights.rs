@@ -156,6 +156,20 @@ impl Auth {
         Ok(())
     }
 
+    /// The same for keys in any order.
+    pub(crate) fn check_unsorted_keys<'a>(
+        &self,
+        who: Requester<'_>,
+        access: Access,
+        keys: impl Iterator<Item = &'a [u8]>,
+    ) -> Result<(), ApiError> {
+        let mut keys = keys.peekable();
+        if self.enabled && keys.peek().is_some() {
+            self.check_enabled(who, access, |ranges| keys.all(|key| ranges.cover(key, &[])))?;
+        }
+        Ok(())
+    }
+
     fn check_enabled(
         &self,
         who: Requester<'_>,

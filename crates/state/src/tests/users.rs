@@ -277,6 +277,41 @@ fn a_lease_binds_its_user_to_all_its_keys() {
     assert!(expired.result.is_ok());
 }
 
+#[test]
+fn a_question_about_leases_needs_the_rights_for_the_keys_that_they_have_now() {
+    let mut cluster = Cluster::new();
+    cluster.add_user("ann", "a").unwrap();
+    cluster.permit("a", Type::Read, "a", "c").unwrap();
+    for id in [7, 8] {
+        let grant = pb::LeaseGrantRequest { ttl: 60, id };
+        cluster.root(entry!(lease_grant: grant)).unwrap();
+    }
+    // Whether she may then ask about the first lease, the second, and all.
+    for (key, lease, expected) in [
+        ("a", 7, [true, true, true]),
+        ("z", 8, [true, false, false]),
+        ("b", 8, [true, false, false]),
+        ("z", 7, [false, true, false]),
+        ("z", 0, [true, true, true]),
+    ] {
+        cluster
+            .root(entry!(put: pb::PutRequest { lease, ..put(key) }))
+            .unwrap();
+        let who = crate::Requester {
+            user: "ann",
+            auth_revision: cluster.0.auth().revision(),
+        };
+        let [first, second] = [7, 8].map(|id| [tenet_base::LeaseId(id)]);
+        let may = |ids| {
+            cluster
+                .0
+                .check_lease_rights(ids, who, crate::Access::Read)
+                .is_ok()
+        };
+        assert_eq!([Some(&first[..]), Some(&second), None].map(may), expected);
+    }
+}
+
 const KEYS: [&str; 5] = ["a", "b", "ba", "c", "d"];
 const ENDS: [&str; 6] = ["", "\0", "b", "c", "d", "e"];
 
