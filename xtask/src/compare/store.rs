@@ -16,7 +16,7 @@ use crate::Failure;
 use crate::repo::Repo;
 
 /// The first key. A start is complete when it can be read.
-const FIRST_KEY: &str = "/registry/pods/000000000";
+pub(super) const FIRST_KEY: &str = "/registry/pods/000000000";
 /// The memory in the scenario with little of it: half of what etcd itself uses for a million keys.
 const SHORT_MIB: u64 = 256;
 

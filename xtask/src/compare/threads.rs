@@ -107,29 +107,20 @@ pub(super) fn threads(
 struct OtherWrites {
     /// The number of keys from which these are drawn; `None` if there are no others.
     key_space: Option<u64>,
-    /// The number of leases to which all puts attach their keys.
-    leases: u64,
     /// The name of each scenario, and the command of the load generator.
     scenarios: &'static [(&'static str, &'static str)],
 }
 
 /// So many that none is drawn twice.
-const NEW_KEYS: u64 = 1_000_000_000_000_000;
+pub(super) const NEW_KEYS: u64 = 1_000_000_000_000_000;
 
-const OTHER_WRITES: [OtherWrites; 3] = [
+const OTHER_WRITES: [OtherWrites; 2] = [
     OtherWrites {
         key_space: Some(NEW_KEYS),
-        leases: 0,
         scenarios: &[("put of a new key", "put")],
     },
     OtherWrites {
-        key_space: Some(NEW_KEYS),
-        leases: 10_000,
-        scenarios: &[("put of a new key, all with leases", "put")],
-    },
-    OtherWrites {
         key_space: None,
-        leases: 0,
         scenarios: &[("transaction of Kubernetes", "txn"), ("delete", "delete")],
     },
 ];
@@ -147,13 +138,8 @@ impl OtherWrites {
         let (space, order) = self
             .key_space
             .map_or((keys, "sequential"), |space| (space, "random"));
-        let mut load =
+        let load =
             format!("--key-size 24 --key-space-size {space} --conns 8 --clients 4000 --warm-up 0s");
-        if self.leases > 0 {
-            let leases = format!(" --leases {}", self.leases);
-            bench.run(server, &format!("lease --part grant{leases}"))?;
-            load += &leases;
-        }
         bench.run(
             server,
             &format!("put {load} --order {order} --val-size 64 --total {keys}"),
@@ -187,7 +173,7 @@ fn in_cluster(
 
 /// Runs a measurement, and adds the ceiling and the CPU time of each thread for an operation, which
 /// has so many responses. Of several members the highest counts.
-fn by_thread(
+pub(super) fn by_thread(
     members: &[Server],
     bench: &Bench,
     words: &str,
