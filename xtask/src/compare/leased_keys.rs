@@ -17,6 +17,7 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 One member has a million keys with leases; etcd has 100,000, which is to its advantage. Keys have 24 bytes and values 64. Each lease takes 1,000 puts in a row, as in Kubernetes.
 Then 4,000 clients put random keys for 2 s. The applier's time is measured as in [threads](#threads), without the slow disk.
+The memory is taken before these puts, and includes the buffers for the clients and the log. The start follows them.
 The overwrites and the delete have another server, on which one lease has all keys at first.
 
 ";
@@ -48,25 +49,25 @@ fn add_keys(mut server: Server, bench: &Bench, keys: u64) -> Result<Vec<Measured
     bench.run(&server, &format!("{put} {LEASES} --total {keys}"))?;
     bench.settle();
     let per_key = memory().saturating_sub(empty) as f64 / keys as f64;
+    let leased = puts(
+        &server,
+        bench,
+        "new key with a lease",
+        &format!("{put} {LEASES}"),
+    )?;
+    let plain = puts(&server, bench, "new key without a lease", &put)?;
+    // Last, since a start leaves free space in all leaves of the index, which makes the next puts cheaper.
     bench.client(&server, &format!("put {FIRST_KEY} first"))?;
     let mut findings = start_again(&mut server, bench, End::Stop)?;
     // With so few keys, it would be mostly the buffers for the clients.
     if server.kind != Kind::Etcd {
         findings["memory_per_key_bytes"] = per_key.into();
     }
-    Ok(vec![
-        Measured {
-            scenario: "leased keys, and a start after a clean stop",
-            report: json!({ "findings": findings }),
-        },
-        puts(
-            &server,
-            bench,
-            "new key with a lease",
-            &format!("{put} {LEASES}"),
-        )?,
-        puts(&server, bench, "new key without a lease", &put)?,
-    ])
+    let started = Measured {
+        scenario: "leased keys, and a start after a clean stop",
+        report: json!({ "findings": findings }),
+    };
+    Ok(vec![leased, plain, started])
 }
 
 fn change_keys(server: &Server, bench: &Bench, keys: u64) -> Result<Vec<Measured>, Failure> {
