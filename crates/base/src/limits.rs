@@ -110,6 +110,13 @@ pub const PEER_PROBE_INTERVAL_MS: u64 = 4_000;
 pub const PEER_REMOTES_MAX: usize = 64;
 /// Connections to the listeners for members.
 pub const PEER_CONNECTIONS_MAX: usize = 1_024;
+/// Requests with the renewals of a single stream that a follower has under way, each on a connection.
+pub const PEER_RENEWAL_CALLS_MAX: usize = 96;
+/// The same for queries of a lease's time to live.
+pub const PEER_QUERY_CALLS_MAX: usize = 32;
+// Six followers leave a quarter of the leader's connections to Raft and other requests.
+const _: () =
+    assert!(6 * (PEER_RENEWAL_CALLS_MAX + PEER_QUERY_CALLS_MAX) <= PEER_CONNECTIONS_MAX / 4 * 3);
 /// Bytes of posted messages that have not arrived completely, of all connections together.
 pub const PEER_PARTIAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Largest request from one member to another that is not a Raft message.

@@ -26,6 +26,7 @@ use tenet_proto::leasepb::{LeaseInternalRequest, LeaseInternalResponse};
 use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH, decode_renewals, encode_renewals};
 use tenet_proto::tenetpb::SelfReport;
 use tenet_tls::ClientTls;
+use tokio::sync::Semaphore;
 
 /// The members of a cluster, as a peer knows them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +52,11 @@ pub enum HashKvAnswer {
 
 /// The client. Clones share their connections.
 #[derive(Clone, Debug)]
-pub struct Client(Arc<Inner>);
+pub struct Client {
+    shared: Arc<Inner>,
+    /// The calls that may be under way, if they are limited.
+    permits: Option<Arc<Semaphore>>,
+}
 
 #[derive(Debug)]
 struct Inner {
@@ -63,10 +68,21 @@ impl Client {
     /// Creates a client. `dial_timeout` limits the time to connect, `patience` that of a call.
     #[must_use]
     pub fn new(dial_timeout: Duration, patience: Duration, tls: Option<ClientTls>) -> Client {
-        Client(Arc::new(Inner {
-            pool: Pool::new(Connector { dial_timeout, tls }),
-            patience,
-        }))
+        let pool = Pool::new(Connector { dial_timeout, tls });
+        Client {
+            shared: Arc::new(Inner { pool, patience }),
+            permits: None,
+        }
+    }
+
+    /// A client with the same connections, of which it and its clones use at most `calls_max` at once. Further
+    /// calls wait in order, and that does not count against their patience.
+    #[must_use]
+    pub fn limited_to(&self, calls_max: usize) -> Client {
+        Client {
+            shared: Arc::clone(&self.shared),
+            permits: Some(Arc::new(Semaphore::new(calls_max))),
+        }
     }
 
     /// Gets the members and the id of the cluster.
@@ -280,9 +296,13 @@ impl Client {
 
     /// Tries each URL until one responds, with any status.
     async fn ask(&self, urls: &[PeerUrl], asked: CallRequest) -> Result<PeerResponse, CallError> {
+        let _permit = match &self.permits {
+            Some(permits) => permits.acquire().await.ok(),
+            None => None,
+        };
         let mut failure = CallError::Answer("the peer has no URLs".into());
         for url in urls {
-            let Inner { pool, patience } = &*self.0;
+            let Inner { pool, patience } = &*self.shared;
             match pool
                 .call(url, asked.request(), PEER_RESPONSE_BYTES_MAX, *patience)
                 .await

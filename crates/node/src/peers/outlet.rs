@@ -53,7 +53,7 @@ impl PeerTransport for Peers {
     }
 
     fn renew(&self, leader: MemberId, lease: LeaseId) -> ResponseFuture<Result<i64, ForwardError>> {
-        let (client, urls) = (self.client.clone(), self.urls_of(leader));
+        let (client, urls) = (self.renewal_client.clone(), self.urls_of(leader));
         Box::pin(async move { flat(client.keep_alive(&urls, lease).await) })
     }
 
@@ -69,7 +69,7 @@ impl PeerTransport for Peers {
             let (client, urls) = (client.clone(), urls_of(&node, leader));
             Box::pin(async move { shared(client.keep_alive_all(&urls, &leases).await) })
         };
-        let (node, client) = (self.node.clone(), self.client.clone());
+        let (node, client) = (self.node.clone(), self.renewal_client.clone());
         let renewals = self.renewals.clone();
         Box::pin(async move {
             if is_tenet && let Some(ttls) = renewals.renew(leader, leases.clone(), send).await? {
@@ -85,7 +85,7 @@ impl PeerTransport for Peers {
         lease: LeaseId,
         keys: bool,
     ) -> ResponseFuture<Result<LeaseTimeToLiveResponse, ForwardError>> {
-        let (client, urls) = (self.client.clone(), self.urls_of(leader));
+        let (client, urls) = (self.query_client.clone(), self.urls_of(leader));
         Box::pin(async move { flat(client.time_to_live(&urls, lease, keys).await) })
     }
 

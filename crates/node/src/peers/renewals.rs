@@ -6,7 +6,8 @@
 //! The leader answers for an expired lease only once it is revoked. That must not make other clients lose
 //! theirs, so neither the next request nor the other streams in this one wait long for it.
 //!
-//! Invariant: a renewal is answered from a request that left after it came.
+//! Invariant: a renewal is answered from a request that left after it came. The queue needs no limit of its
+//! own: [`LEASE_RENEWALS_TOGETHER_MAX`] leave as soon as they are taken, without a wait for the leader.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};

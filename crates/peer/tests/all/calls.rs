@@ -1,11 +1,14 @@
 //! Tests of the calls between members that carry no Raft messages, from both ends.
 
-use crate::world::{CLUSTER, Member, answer, connect, request};
+use crate::world::{CLUSTER, Member, answer, connect, read_until, request};
 use std::time::Duration;
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
 use tenet_member::corruption::HashKv;
 use tenet_peer::{CallError, Client, HashKvAnswer, LeaseError, PeerUrl, PromoteError};
 use tenet_proto::Versions;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 
 fn client() -> Client {
     Client::new(Duration::from_secs(2), Duration::from_secs(5), None)
@@ -200,4 +203,31 @@ async fn statuses_and_bodies_are_etcds() {
         let (got, said) = answer(&mut socket).await;
         assert_eq!((got, said.as_str()), (status, text), "{method} {path}");
     }
+}
+
+#[tokio::test]
+async fn calls_beyond_the_limit_of_a_client_wait_without_a_connection() {
+    let (calls_max, rounds) = (4, 5);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = PeerUrl::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+    let (limited, mut calls) = (client().limited_to(calls_max), JoinSet::new());
+    for _ in 0..calls_max * rounds {
+        let (client, urls) = (limited.clone(), [url.clone()]);
+        calls.spawn(async move { client.downgrade_enabled(&urls).await.unwrap() });
+    }
+    for _ in 0..rounds {
+        let mut sockets = Vec::new();
+        for _ in 0..calls_max {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            read_until(&mut socket, |read| read.ends_with(b"\r\n\r\n")).await;
+            sockets.push(socket);
+        }
+        let another = tokio::time::timeout(Duration::ZERO, listener.accept());
+        assert!(another.await.is_err());
+        for mut socket in sockets {
+            let response = b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 4\r\n\r\ntrue";
+            socket.write_all(response).await.unwrap();
+        }
+    }
+    assert_eq!(calls.join_all().await, vec![true; calls_max * rounds]);
 }
