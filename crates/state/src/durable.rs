@@ -168,13 +168,16 @@ impl State {
         opened: Opened,
     ) -> Result<State, RecoverError> {
         let path = opened.tables.clone();
+        // The manifest's length was compared with the file's when the store was opened.
+        let bytes = disk.read_at(&path, 0, opened.manifest.tables.bytes as usize)?;
         let mut source = Source {
             path: &path,
-            // The manifest's length was compared with the file's when the store was opened.
-            bytes: disk.read_at(&path, 0, opened.manifest.tables.bytes as usize)?,
+            bytes: &bytes,
             offset: 0,
         };
         let mut tables = read_tables(&config, &mut source)?;
+        // The index can use its memory.
+        drop(bytes);
         let cut = opened.manifest.cut;
         if (tables.applied, tables.term) != (cut.applied, cut.term) {
             return Err(RecoverError::Mixed {
@@ -187,7 +190,11 @@ impl State {
         let restored = tables
             .leases
             .finish_restore(&mvcc.views().load(), disk.cores());
-        restored.map_err(|reason| source.damaged(0, reason))?;
+        restored.map_err(|reason| RecoverError::Damaged {
+            path,
+            offset: 0,
+            reason,
+        })?;
         Ok(State::of(config, mvcc, tables))
     }
 
@@ -258,7 +265,7 @@ fn put_frame(out: &mut BytesMut, bucket: u8, key: &[u8], value: &[u8]) {
 }
 
 fn read_tables(config: &Config, source: &mut Source<'_>) -> Result<Tables, RecoverError> {
-    if source.take(MAGIC.len())? != MAGIC[..] {
+    if source.take(MAGIC.len())? != MAGIC {
         let path = source.path.clone();
         return Err(RecoverError::NotTables { path });
     }
@@ -269,7 +276,7 @@ fn read_tables(config: &Config, source: &mut Source<'_>) -> Result<Tables, Recov
         let frame = read_frame(source)?;
         let damaged = |reason: String| source.damaged(offset, reason);
         if frame.bucket == END {
-            if *frame.value != frames.to_be_bytes() || !source.bytes.is_empty() {
+            if frame.value != frames.to_be_bytes() || !source.bytes.is_empty() {
                 return Err(damaged(format!(
                     "the end frame does not match the {frames} entries before it"
                 )));
@@ -278,19 +285,19 @@ fn read_tables(config: &Config, source: &mut Source<'_>) -> Result<Tables, Recov
         }
         let bucket = Bucket::from_number(frame.bucket)
             .ok_or_else(|| damaged(format!("unknown table {}", frame.bucket)))?;
-        let restored = tables.restore(bucket, &frame.key, &frame.value);
+        let restored = tables.restore(bucket, frame.key, frame.value);
         restored.map_err(damaged)?;
         frames += 1;
     }
 }
 
-struct Frame {
+struct Frame<'a> {
     bucket: u8,
-    key: Bytes,
-    value: Bytes,
+    key: &'a [u8],
+    value: &'a [u8],
 }
 
-fn read_frame(source: &mut Source<'_>) -> Result<Frame, RecoverError> {
+fn read_frame<'a>(source: &mut Source<'a>) -> Result<Frame<'a>, RecoverError> {
     let offset = source.offset;
     let mut head = source.take(8)?;
     let (len, sum) = (head.get_u32() as usize, head.get_u32());
@@ -299,36 +306,32 @@ fn read_frame(source: &mut Source<'_>) -> Result<Frame, RecoverError> {
         return Err(source.damaged(offset, "the length of an entry is out of bounds"));
     }
     let mut body = source.take(len)?;
-    if crc::crc32c(&body) != sum {
+    if crc::crc32c(body) != sum {
         return Err(source.damaged(offset, "the checksum of an entry does not match"));
     }
     let (bucket, key_len) = (body.get_u8(), body.get_u32() as usize);
     if key_len > body.len() {
         return Err(source.damaged(offset, "the key of an entry is longer than the entry"));
     }
-    let key = body.split_to(key_len);
-    Ok(Frame {
-        bucket,
-        key,
-        value: body,
-    })
+    let (key, value) = body.split_at(key_len);
+    Ok(Frame { bucket, key, value })
 }
 
 /// The part of the tables file that is not read yet.
 struct Source<'a> {
     path: &'a FilePath,
-    bytes: Bytes,
+    bytes: &'a [u8],
     offset: u64,
 }
 
-impl Source<'_> {
-    fn take(&mut self, len: usize) -> Result<Bytes, RecoverError> {
-        if self.bytes.len() < len {
+impl<'a> Source<'a> {
+    fn take(&mut self, len: usize) -> Result<&'a [u8], RecoverError> {
+        let Some(taken) = self.bytes.split_off(..len) else {
             let end = self.offset + self.bytes.len() as u64;
             return Err(self.damaged(end, "the file ends in the middle of an entry"));
-        }
+        };
         self.offset += len as u64;
-        Ok(self.bytes.split_to(len))
+        Ok(taken)
     }
 
     fn damaged(&self, offset: u64, reason: impl Into<String>) -> RecoverError {

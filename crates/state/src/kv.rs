@@ -109,9 +109,8 @@ impl<'a> Writer<'a> {
         self.counts.ranges += u64::from(keeps || request.prev_kv);
         self.counts.puts += 1;
         self.counts.put_bytes += (request.key.len() + value.len()) as u64;
-        let (mut old, new) = self.txn.replace(&request.key, value, LeaseId(lease));
-        self.leases.detach(old.as_mut_slice());
-        self.leases.attach(new, &request.key, LeaseId(lease));
+        let (old, new) = self.txn.replace(&request.key, value, LeaseId(lease));
+        self.leases.reattach(old, new, &request.key, LeaseId(lease));
         Ok(PutResponse {
             header: self.header(),
             prev_kv: previous.filter(|_| request.prev_kv),

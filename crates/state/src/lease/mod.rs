@@ -48,8 +48,26 @@ pub(crate) struct Leases {
     /// The granted and the remaining time of each lease, in a map that is copied for [`LaterEntries`].
     times_s: SharedMap<(i64, i64)>,
     attachments: Attachments,
-    /// The keys that wait for [`Leases::finish_restore`].
-    restored: Vec<(Box<[u8]>, LeaseId)>,
+    restored: Restored,
+}
+
+/// The keys that wait for [`Leases::finish_restore`].
+#[derive(Clone, Debug, Default)]
+struct Restored {
+    bytes: Vec<u8>,
+    /// Where each ends in the bytes, and its lease.
+    ends: Vec<(usize, LeaseId)>,
+}
+
+impl Restored {
+    fn key(&self, at: usize) -> &[u8] {
+        let start = at.checked_sub(1).map_or(0, |before| self.ends[before].0);
+        &self.bytes[start..self.ends[at].0]
+    }
+
+    fn lease(&self, at: usize) -> LeaseId {
+        self.ends[at].1
+    }
 }
 
 /// Where the keys of a lease are.
@@ -68,7 +86,7 @@ impl Leases {
             by_id: BTreeMap::new(),
             times_s: SharedMap::new(),
             attachments: Attachments::default(),
-            restored: Vec::new(),
+            restored: Restored::default(),
         }
     }
 
@@ -97,38 +115,50 @@ impl Leases {
 
     /// Attaches a key at a start or from a snapshot. [`Leases::finish_restore`] must follow the last.
     pub(crate) fn restore_key(&mut self, key: &[u8], id: LeaseId) -> Result<(), String> {
-        if !self.contains(id) {
+        let follows = self.restored.ends.last().is_some_and(|last| last.1 == id);
+        if !follows && !self.contains(id) {
             return Err(format!(
                 "a key is attached to lease {id}, which does not exist"
             ));
         }
-        self.restored.push((key.into(), id));
+        let Restored { bytes, ends } = &mut self.restored;
+        bytes.extend_from_slice(key);
+        ends.push((bytes.len(), id));
         Ok(())
     }
 
     /// Looks up the revisions of the restored keys.
     pub(crate) fn finish_restore(&mut self, view: &View, cores: &dyn Cores) -> Result<(), String> {
         let restored = std::mem::take(&mut self.restored);
-        let mut found = Vec::with_capacity(restored.len());
-        let look_up = |group: &[(Box<[u8]>, LeaseId)]| {
-            view.revisions_of(&Vec::from_iter(group.iter().map(|(key, _)| &key[..])))
+        let count = restored.ends.len();
+        let mut found = Vec::with_capacity(count);
+        let look_up = |first: usize| {
+            let group = (first..count).take(RESTORED_TOGETHER);
+            view.revisions_of(&Vec::from_iter(group.map(|at| restored.key(at))))
         };
-        map_in_order(cores, restored.chunks(RESTORED_TOGETHER), look_up, |revs| {
+        let firsts = (0..count).step_by(RESTORED_TOGETHER);
+        map_in_order(cores, firsts, look_up, |revs| {
             for rev in revs {
-                let (key, id) = &restored[found.len()];
-                let missing = || format!("a key of lease {id} does not exist");
-                found.push((rev.ok_or_else(missing)?, key, *id));
+                let at = found.len();
+                let missing = || format!("a key of lease {} does not exist", restored.lease(at));
+                found.push((rev.ok_or_else(missing)?, at));
             }
             Ok::<(), String>(())
         })?;
-        found.sort_unstable_by_key(|(rev, ..)| *rev);
-        if let Some([(.., one), (.., other)]) = found.array_windows().find(|[a, b]| a.0 == b.0) {
+        found.sort_unstable();
+        if let Some(twice) = found.array_windows().find(|[a, b]| a.0 == b.0) {
+            let [one, other] = twice.map(|(_, at)| restored.lease(at));
             return Err(format!(
                 "a key is attached twice, to leases {one} and {other}"
             ));
         }
-        for (rev, key, id) in found {
-            self.attach(rev, key, id);
+        for same in found.chunk_by(|a, b| restored.lease(a.1) == restored.lease(b.1)) {
+            let id = restored.lease(same[0].1);
+            let keys = self.by_id.get_mut(&id).expect("it was checked");
+            for &(rev, at) in same {
+                self.attachments
+                    .push(rev, restored.key(at), id, &mut keys.runs);
+            }
         }
         Ok(())
     }
@@ -164,34 +194,43 @@ impl Leases {
     }
 
     /// See [`Attachments::prefetch`].
-    pub(crate) fn prefetch(&self, revs: &[Rev]) {
+    pub(crate) fn prefetch(&mut self, revs: &[Rev]) {
         self.attachments.prefetch(revs);
     }
 
-    /// Attaches `key`, which was just written at `rev`, to lease `to`, unless that is zero.
+    /// Moves `key`, which had revision `old` and was just written at `new`, to lease `to`, or to none if that is
+    /// zero.
     #[inline]
-    pub(crate) fn attach(&mut self, rev: Rev, key: &[u8], to: LeaseId) {
+    pub(crate) fn reattach(&mut self, mut old: Option<Rev>, new: Rev, key: &[u8], to: LeaseId) {
+        let stays = self.detach_except_from(old.as_mut_slice(), to);
         // The lease was checked before the write, except for a put that keeps the lease of a record
         // whose lease is gone (in a restored store): such a key is attached to none.
         if !to.is_zero()
             && let Some(keys) = self.by_id.get_mut(&to)
         {
-            self.attachments.push(rev, key, to, &mut keys.runs);
-            if let Some(lease) = keys.sorted.get_mut() {
+            self.attachments.push(new, key, to, &mut keys.runs);
+            if !stays && let Some(lease) = keys.sorted.get_mut() {
                 // A copy, since the request's bytes would keep the whole log entry in memory.
                 lease.keys.insert(Bytes::copy_from_slice(key));
             }
         }
     }
 
-    /// Detaches the keys that had these revisions before they were overwritten or deleted.
+    /// Detaches the keys that had these revisions before they were deleted.
     #[inline]
     pub(crate) fn detach(&mut self, superseded: &mut [Rev]) {
+        self.detach_except_from(superseded, LeaseId(0));
+    }
+
+    /// The same, but keys of lease `kept` stay in its sorted copy. Returns whether there was one.
+    #[inline]
+    fn detach_except_from(&mut self, superseded: &mut [Rev], kept: LeaseId) -> bool {
         // The common case: no key has a lease.
         if self.attachments.is_empty() {
-            return;
+            return false;
         }
         superseded.sort_unstable();
+        let mut any_stays = false;
         self.attachments.remove(superseded, |detached| {
             // The lease is gone if it is being revoked.
             let Some(keys) = self.by_id.get_mut(&detached.lease) else {
@@ -200,10 +239,13 @@ impl Leases {
             if let Some(start) = detached.left_run {
                 keys.runs.remove(start);
             }
-            if let Some(lease) = keys.sorted.get_mut() {
+            if detached.lease == kept {
+                any_stays = true;
+            } else if let Some(lease) = keys.sorted.get_mut() {
                 lease.keys.remove(detached.key);
             }
         });
+        any_stays
     }
 
     pub(crate) fn contains(&self, id: LeaseId) -> bool {
