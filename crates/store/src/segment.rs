@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tenet_base::cache_lines::prefetch_spare;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, FilePath, FileReader, Scratch};
 use tenet_base::limits::STORE_DAMAGES_PER_FILE_MAX;
@@ -461,7 +462,9 @@ impl SegmentBuilder {
     pub(crate) fn push(&mut self, rev: Rev, tombstone: bool, encode: impl FnOnce(&mut Vec<u8>)) {
         let start = self.data.len();
         encode(&mut self.data);
-        let crc = crc::crc32c(&self.data[start..]);
+        let (crc, len) = (crc::crc32c(&self.data[start..]), self.data.len() - start);
+        // The next record is probably as long.
+        prefetch_spare(&mut self.data, len);
         self.directory.push(rev, tombstone, self.data.len(), crc);
     }
 

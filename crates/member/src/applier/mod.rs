@@ -33,6 +33,7 @@ use crate::watch::WatchHub;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tenet_base::cache_lines::prefetch_spare;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, LeaseId, Term, limits};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
@@ -497,6 +498,7 @@ impl<W: Waiter> Applier<W> {
             Ok(outcome) if physical => self.settle(waiter, outcome),
             result => self.completions.results.push((waiter, result, permit)),
         }
+        prefetch_spare(&mut self.completions.results, 1);
     }
 
     fn apply_conf_change(

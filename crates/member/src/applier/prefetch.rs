@@ -1,18 +1,15 @@
 //! Loads the entries that are applied next, and their paths in the index, into the processor's cache.
 //!
 //! Other threads have written them, so each pointer of a request leads to a cache miss. A pass follows one
-//! pointer of all requests, in a loop that is short enough for these misses to overlap.
+//! pointer of all requests, so that these misses overlap.
 
 use super::Applier;
 use crate::waiter::Waiter;
-use tenet_base::cache_lines::{lines, load, load_bytes};
+use tenet_base::cache_lines::prefetch;
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::etcdserverpb::InternalRaftRequest;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::nested::{first_key, written_key};
-
-/// Bytes of a value that are loaded. The processor reads ahead by itself in a longer one.
-const VALUE_BYTES_MAX: usize = 512;
 
 impl<W: Waiter> Applier<W> {
     /// Prefetches for the first [`PREFETCH_KEYS_MAX`] entries of the backlog.
@@ -30,19 +27,12 @@ impl<W: Waiter> Applier<W> {
                 None => bytes[at] = &entry.data,
             }
         }
-        load_requests(requests.iter().copied().flatten());
-        for (bytes, request) in bytes.iter_mut().zip(&*requests) {
-            *bytes = request.and_then(value_of).unwrap_or(bytes);
-        }
-        load_bytes(
-            requests
-                .iter()
-                .filter_map(|request| key_of((*request)?)?.first()),
-        );
-        load_bytes(bytes.iter().filter_map(|bytes| bytes.last()));
-        for bytes in &*bytes {
-            load_bytes(lines(&bytes[..bytes.len().min(VALUE_BYTES_MAX)]));
-        }
+        let local = requests.iter().copied().flatten();
+        prefetch_requests(local.clone());
+        local.clone().filter_map(key_of).for_each(prefetch);
+        bytes.iter().copied().for_each(prefetch);
+        // They arrive while the index is searched.
+        local.filter_map(value_of).for_each(prefetch);
         let all = requests.iter().zip(&*bytes);
         let keys =
             all.filter_map(|(request, bytes)| request.map_or_else(|| written_key(bytes), key_of));
@@ -50,25 +40,16 @@ impl<W: Waiter> Applier<W> {
     }
 }
 
-/// Loads the fields that are read of every request, and what a transaction begins with.
-fn load_requests<'a>(requests: impl Iterator<Item = &'a InternalRaftRequest> + Clone) {
-    load(requests.clone(), |request| {
-        let put = request.put.as_ref().map_or(0, |put| put.key.len());
-        let id = request.header.as_ref().map_or(0, |header| header.id) ^ request.id;
-        put ^ id as usize ^ usize::from(request.txn.is_some() ^ request.alarm.is_some())
-    });
+/// Prefetches the requests, and what a transaction begins with.
+fn prefetch_requests<'a>(requests: impl Iterator<Item = &'a InternalRaftRequest> + Clone) {
+    requests.clone().for_each(prefetch);
     let txns = requests.filter_map(|request| request.txn.as_deref());
-    load(txns.clone(), |txn| txn.compare.len() ^ txn.failure.len());
-    load(txns, |txn| {
-        let compare = txn.compare.first().map_or(0, |compare| {
-            compare.target as usize
-                ^ compare.key.len()
-                ^ usize::from(compare.target_union.is_some())
-        });
-        let [success, failure] = [&txn.success, &txn.failure]
-            .map(|ops| ops.first().is_some_and(|op| op.request.is_some()));
-        compare ^ usize::from(success ^ failure)
-    });
+    txns.clone().for_each(prefetch);
+    for txn in txns {
+        txn.compare.iter().take(1).for_each(prefetch);
+        let branches = [&txn.success, &txn.failure].into_iter();
+        branches.filter_map(|ops| ops.first()).for_each(prefetch);
+    }
 }
 
 /// The key that a request is likely to write.

@@ -243,16 +243,6 @@ impl<'a> Entries<'a> {
     pub(super) fn keys(self) -> impl Iterator<Item = u16> {
         (0..self.len()).map(move |at| self.key(at))
     }
-
-    /// The first and the last byte that are read for the entry at a position, or at the end.
-    #[inline]
-    pub(super) fn edges(self, at: usize) -> [&'a u8; 2] {
-        let end = self
-            .bytes
-            .len()
-            .min(self.layout.offset(at + 1) + WORD_BYTES);
-        [&self.bytes[self.layout.offset(at)], &self.bytes[end - 1]]
-    }
 }
 
 #[cfg(test)]

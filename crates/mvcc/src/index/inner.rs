@@ -8,9 +8,8 @@
 
 use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
 use arrayvec::ArrayVec;
-use std::hint::black_box;
 use std::sync::Arc;
-use tenet_base::cache_lines::lines;
+use tenet_base::cache_lines::{prefetch, prefetch_start};
 use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_base::search::partition_point;
 use tenet_store::Rev;
@@ -168,14 +167,6 @@ impl Seps {
         }
     }
 
-    /// Loads the heads into the cache. The result has no meaning.
-    pub(super) fn load_heads(&self) -> usize {
-        let heads = lines(&self.heads).chain(self.heads.last());
-        heads.fold(self.common ^ self.common_end as usize, |sum, head| {
-            sum ^ head.0 as usize
-        })
-    }
-
     /// Nearly always the rank of the head of `key`. A key that has the end of the common prefix is taken
     /// to have all of it, which saves the cache miss for its bytes.
     #[inline]
@@ -226,7 +217,7 @@ pub(super) struct Inner {
 
 impl Clone for Inner {
     fn clone(&self) -> Self {
-        black_box(self.load_counts());
+        self.prefetch_counts();
         Inner {
             seps: self.seps.clone(),
             children: self.children.clone(),
@@ -236,18 +227,27 @@ impl Clone for Inner {
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        black_box(self.load_counts());
+        self.prefetch_counts();
     }
 }
 
 impl Inner {
-    /// Loads the reference counts that a copy or a drop changes. An atomic operation waits for its cache
-    /// miss, whereas these loads have all misses under way at once. The result has no meaning.
+    /// Prefetches what a search reads before it knows its child: the heads, and the number of children.
+    #[inline(always)]
+    pub(super) fn prefetch(&self) {
+        prefetch(&self.seps);
+        prefetch_start(&self.children);
+    }
+
+    /// Prefetches the reference counts that a copy or a drop changes, since each atomic operation waits for its
+    /// cache miss.
     #[inline]
-    fn load_counts(&self) -> usize {
-        let own = Arc::strong_count(&self.seps.items) + Arc::strong_count(&self.seps.bytes);
-        let nodes = self.children.iter().map(|child| &child.node);
-        own + nodes.map(Node::references).sum::<usize>()
+    fn prefetch_counts(&self) {
+        prefetch_start(&*self.seps.items);
+        prefetch_start(&*self.seps.bytes);
+        for child in &self.children {
+            child.node.prefetch_count();
+        }
     }
 
     /// Builds a node from its children and the separators between them.

@@ -7,15 +7,21 @@
 //! Only its [`Recent`] writes change, and they are not among its entries. Invariant: in a tree, both
 //! together are at most [`LEAF_ENTRIES_MAX`].
 
+use super::copy::Split;
 use super::entries::{Entries, EntriesLayout, EntriesWriter};
+use super::inner::Sep;
 use super::leaf_keys::{Keys, KeysLayout};
 use super::recent::{Overwrite, Recent, Write};
 use super::starts::Starts;
-use super::{Change, Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
+use super::{Change, Child, Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
 use std::ops::Range;
+use tenet_base::cache_lines::{prefetch, prefetch_start};
 use tenet_base::search::partition_point;
 use tenet_store::Rev;
 use triomphe::{Arc, HeaderSlice};
+
+/// With so many entries and recent writes a leaf may be split early. A start and keys in order leave fewer.
+const NEARLY_FULL_ENTRIES: usize = LEAF_ENTRIES_MAX - LEAF_ENTRIES_MAX / 16;
 
 /// A shared pointer to a leaf: its header, then the bytes of its keys and of its entries.
 #[derive(Clone, Debug)]
@@ -116,14 +122,20 @@ impl Leaf {
         self.0.header.continues
     }
 
-    /// The number of pointers to the leaf.
+    /// Prefetches the block. Its pointer has the length, so this reads nothing.
     #[inline(always)]
-    pub(super) fn references(&self) -> usize {
-        Arc::strong_count(&self.0)
+    pub(super) fn prefetch(&self) {
+        prefetch(&*self.0);
+    }
+
+    /// Prefetches its reference count, which is right before the header.
+    #[inline(always)]
+    pub(super) fn prefetch_count(&self) {
+        prefetch_start(&*self.0);
     }
 
     /// The same for all pointers to a leaf.
-    #[inline(always)]
+    #[cfg(test)]
     pub(super) fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()
     }
@@ -247,14 +259,31 @@ impl Leaf {
         len > LEAF_ENTRIES_MAX || (self.keys().byte_len() > LEAF_KEY_BYTES_MAX && len > 1)
     }
 
-    /// The two parts of a leaf that became too large by an entry of `key`, and has no recent writes.
-    pub(super) fn split(&self, key: &[u8]) -> (Leaf, Leaf) {
-        let (at, entries) = (self.split_point(key), self.entries());
-        let inside = entries.key(at - 1) == entries.key(at);
-        (
-            self.part(0..at, self.continues()),
-            self.part(at..entries.len(), inside),
-        )
+    /// Whether a few more writes would make it too large.
+    pub(super) fn is_nearly_full(&self) -> bool {
+        self.len() >= NEARLY_FULL_ENTRIES || self.is_too_large()
+    }
+
+    /// Whether it is being written in place, and has little space left for that.
+    #[inline]
+    pub(super) fn is_due_for_renewal(&self) -> bool {
+        self.recent().is_mostly_used() || (self.recent().len() > 0 && self.is_nearly_full())
+    }
+
+    /// Whether its last write in place was a new key behind those of its entries.
+    pub(super) fn was_appended_to(&self) -> bool {
+        let last = self.recent().all().last();
+        matches!(last, Some(Write::NewKey(new)) if new.position() == self.keys().len())
+    }
+
+    /// Splits off the right part of a leaf without recent writes. `came_last` says that its last key was
+    /// written last.
+    pub(super) fn split_off(&mut self, came_last: bool) -> Split {
+        let (at, entries) = (self.split_point(came_last), self.entries());
+        let sep = Sep::between(self.key_of(at - 1), self.key_of(at), entries.at(at).rev());
+        let right = self.part(at..entries.len(), entries.key(at - 1) == entries.key(at));
+        *self = self.part(0..at, self.continues());
+        (sep, Child::new(right))
     }
 
     /// A leaf of some of the entries.
@@ -271,11 +300,10 @@ impl Leaf {
     /// belongs to the last key and is its only one, nearer to the end, so that keys in ascending order
     /// nearly fill the leaves instead of halving them. If there is only one key, after its head, for
     /// the same reason: new entries of a key are inserted at its front.
-    fn split_point(&self, key: &[u8]) -> usize {
+    fn split_point(&self, came_last: bool) -> usize {
         let entries = self.entries();
         let len = entries.len();
         let last = entries.key(len - 1);
-        let came_last = self.keys().has_at(last.into(), key);
         let wanted = match came_last && entries.key(len - 2) != last {
             true => filled(LEAF_ENTRIES_MAX),
             false => len / 2,

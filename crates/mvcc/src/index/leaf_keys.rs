@@ -11,14 +11,10 @@ use bytes::BufMut as _;
 use std::cmp::Ordering;
 use std::hint::select_unpredictable;
 use std::ops::Range;
-use tenet_base::cache_lines::lines;
 use tenet_base::key_head::{HEAD_BYTES, head};
 
 /// The most bytes of a border.
 const BORDER_BYTES_MAX: usize = size_of::<u32>();
-
-/// Cache lines of keys that are loaded ahead of a search. Of longer keys it reads too little.
-const LINES_MAX: usize = 8;
 
 /// Where the parts of the keys are in a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -226,15 +222,6 @@ impl<'a> Keys<'a> {
     pub(super) fn has_gap_at(self, at: usize, key: &[u8]) -> bool {
         let is_between = |rest| self.rest(at - 1) < rest && rest < self.rest(at);
         (1..self.len()).contains(&at) && self.rest_of(key).is_some_and(is_between)
-    }
-
-    /// Loads what a search reads into the cache, unless the keys are long. The result has no meaning.
-    #[inline]
-    pub(super) fn load(self) -> usize {
-        let (bytes, borders) = self.block[..self.layout.len_bytes()].split_at(self.byte_len());
-        let all = lines(bytes).take(LINES_MAX).chain(lines(borders));
-        let all = all.chain(borders.last());
-        all.fold(0, |sum, byte| sum ^ usize::from(*byte))
     }
 
     /// The number of `key`, or as an error that of the first key above it.

@@ -3,7 +3,7 @@
 //! A path-copying B+tree over (key ascending, revision descending), with one entry per revision of
 //! a key. [`Tree::share`] costs nothing and what it returns never changes, so readers never wait. The
 //! writer adds most writes in place, where readers ignore them ([`recent`]). For any other it replaces
-//! the leaf. It copies each inner node above once, and then edits it until the tree is shared again.
+//! the leaf ([`copy`]). It copies each inner node above once, and then edits it until the tree is shared again.
 //!
 //! Every parent knows three things of each subtree: the number of entries, the number of live keys,
 //! and the newest revision at which a key was created or deleted. So the live keys of a range are
@@ -22,6 +22,7 @@
 mod build;
 #[cfg(test)]
 pub(crate) mod check;
+mod copy;
 mod count;
 mod entries;
 mod inner;
@@ -42,7 +43,7 @@ mod tests;
 mod visit;
 
 pub(crate) use build::{Builder, Built};
-use inner::{Inner, Sep};
+use inner::Inner;
 pub(crate) use key::{KeyRange, KeyRef};
 use leaf::Leaf;
 use path::Located;
@@ -55,6 +56,7 @@ pub use stats::IndexStats;
 use std::ops::Deref;
 use std::sync::Arc;
 use summary::{Flag, SharedSummary, Summary};
+use tenet_base::cache_lines::prefetch_start;
 use tenet_store::Rev;
 pub(crate) use visit::{Leaves, Position};
 
@@ -136,12 +138,21 @@ impl From<Inner> for Node {
 }
 
 impl Node {
-    /// The number of pointers to the node.
-    #[inline]
-    fn references(&self) -> usize {
+    /// Prefetches what a search of the node reads.
+    #[inline(always)]
+    fn prefetch(&self) {
         match self {
-            Node::Leaf(leaf) => leaf.references(),
-            Node::Inner(inner) => Arc::strong_count(inner),
+            Node::Leaf(leaf) => leaf.prefetch(),
+            Node::Inner(inner) => inner.prefetch(),
+        }
+    }
+
+    /// Prefetches its reference count, which is right before it.
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        match self {
+            Node::Leaf(leaf) => leaf.prefetch_count(),
+            Node::Inner(inner) => prefetch_start(&**inner),
         }
     }
 
@@ -154,7 +165,7 @@ impl Node {
     }
 
     /// The same for all pointers to a node.
-    #[inline]
+    #[cfg(test)]
     fn address(&self) -> usize {
         match self {
             Node::Leaf(leaf) => leaf.address(),
@@ -254,12 +265,6 @@ pub(crate) struct Change {
     pub(crate) superseded: Option<Rev>,
 }
 
-/// The result of a write into a subtree.
-struct Written {
-    change: Change,
-    split: Option<(Sep, Child)>,
-}
-
 impl Tree {
     /// The tree of new nodes.
     fn of(root: Child) -> Tree {
@@ -303,11 +308,10 @@ impl Tree {
                         next = Some(&right.node);
                     }
                     node = &inner.children[child].node;
+                    node.prefetch();
                 }
             }
         };
-        // The misses of the search overlap this way.
-        std::hint::black_box(leaf.keys().load());
         let visible = wanted.min(self.newest);
         let end = match leaf.keys().find(key) {
             Ok(number) => match leaf.find(number, wanted, visible) {
@@ -462,76 +466,13 @@ impl Tree {
         path: Option<Path>,
         make: impl FnOnce(Option<&Entry>) -> Entry,
     ) -> Change {
-        let written = write(&mut self.root, key, path.unwrap_or_default(), make);
+        let (change, split) = copy::write(&mut self.root, key, path.unwrap_or_default(), make);
         self.count_write(rev);
-        if let Some((sep, right)) = written.split {
+        if let Some((sep, right)) = split {
             let left = std::mem::replace(&mut self.root, right.clone());
             let seps = std::iter::once(sep.as_ref());
             self.root = Child::new(Inner::build(seps, [left, right]));
         }
-        written.change
-    }
-}
-
-/// Inserts a new head of `key` into the subtree. It is searched from where `path` ends.
-fn write(
-    child: &mut Child,
-    key: &[u8],
-    mut path: Path,
-    make: impl FnOnce(Option<&Entry>) -> Entry,
-) -> Written {
-    match &mut child.node {
-        Node::Leaf(leaf) => {
-            let place = leaf.keys().find(key);
-            let head = leaf.head(place, key, Rev::MAX);
-            let superseded = head.filter(|head| !head.tombstone).map(|head| head.rev());
-            let entry = make(head.as_ref());
-            let change = Change { entry, superseded };
-            *leaf = leaf.with_head(place, key, entry);
-            if leaf.is_too_large() {
-                let right;
-                (*leaf, right) = leaf.split(key);
-                let left_end = leaf.key_of(leaf.entries().len() - 1);
-                let sep = Sep::between(left_end, right.key_of(0), right.entries().at(0).rev());
-                let split = Some((sep, Child::new(right)));
-                child.summarize();
-                return Written { change, split };
-            }
-            child.sum.update(|sum| {
-                sum.live -= u64::from(superseded.is_some());
-                sum.add_entry(&entry, true);
-                sum.entries = leaf.entries().len() as u64;
-            });
-            Written {
-                change,
-                split: None,
-            }
-        }
-        Node::Inner(inner) => {
-            let inner = Arc::make_mut(inner);
-            let at = path.pop_front().unwrap_or_else(|| inner.child_of_head(key));
-            debug_assert_eq!(at, inner.child_of_head(key));
-            let before = inner.children[at].sum.get();
-            let Written { change, split } = write(&mut inner.children[at], key, path, make);
-            let Some((sep, right)) = split else {
-                let after = inner.children[at].sum.get();
-                child.sum.update(|sum| {
-                    sum.entries += after.entries - before.entries;
-                    sum.live = sum.live + after.live - before.live;
-                    sum.liveness_changed = sum.liveness_changed.max(after.liveness_changed);
-                });
-                return Written {
-                    change,
-                    split: None,
-                };
-            };
-            inner.insert(at, &sep, right);
-            let split = inner.is_too_large().then(|| {
-                let (sep, right) = inner.split(at + 1);
-                (sep, Child::new(right))
-            });
-            child.summarize();
-            Written { change, split }
-        }
+        change
     }
 }

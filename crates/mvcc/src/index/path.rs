@@ -40,10 +40,9 @@ impl Path {
                     let turn = inner.child_of_head(key);
                     path.push(turn);
                     end = &inner.children[turn];
+                    end.node.prefetch();
                 }
                 Node::Leaf(leaf) => {
-                    // The misses of the search overlap this way.
-                    std::hint::black_box(leaf.keys().load());
                     path.set_place(leaf.keys().find(key));
                     return Some(Located { path, end, leaf });
                 }

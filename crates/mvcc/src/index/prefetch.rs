@@ -2,13 +2,12 @@
 //!
 //! A write in a large index misses the cache several times on each level, one miss after the other,
 //! since each load gives the address of the next. The paths of different keys do not depend on each
-//! other. So they are walked together, one load of each at a time, and the processor overlaps the
-//! misses. The writes then follow these paths instead of searching again.
+//! other. So they are walked together, level by level, and the processor overlaps the misses.
+//! The writes then follow these paths instead of searching again.
 
-use super::{Child, Node, Path, Tree};
-use std::hint::black_box;
+use super::{Node, Path, Tree};
 use std::ops::Range;
-use tenet_base::cache_lines::load;
+use tenet_base::cache_lines::prefetch;
 use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_store::Rev;
 
@@ -94,49 +93,15 @@ impl Tree {
                     let turn = inner.seps.guess_rank(key);
                     path.push(turn);
                     *child = &inner.children[turn];
+                    prefetch(*child);
                 }
             }
-            load_nodes(children);
+            children.iter().for_each(|child| child.node.prefetch());
         }
-        load_heads(children, keys, paths);
+        for ((child, key), path) in children.iter().zip(keys).zip(paths) {
+            if let Node::Leaf(leaf) = &child.node {
+                path.set_place(leaf.keys().find(key));
+            }
+        }
     }
-}
-
-/// Loads what a search of each child reads, one pointer further with each pass.
-fn load_nodes(children: &[&Child]) {
-    load(children, |child| {
-        usize::from(child.overwritten.is_set()) ^ child.node.address()
-    });
-    // The first load from a page is the slow one, so it has a loop of its own.
-    load(children, |child| child.node.references());
-    load(children, |child| match &child.node {
-        Node::Inner(inner) => inner.children.len() ^ inner.seps.load_heads(),
-        Node::Leaf(leaf) => leaf.len(),
-    });
-}
-
-/// Loads the entries that are the heads of the keys, or are where these will be.
-fn load_heads(children: &[&Child], keys: &[&[u8]], paths: &mut [Path]) {
-    let leaves = children.iter().map_while(|child| match &child.node {
-        Node::Inner(_) => None,
-        Node::Leaf(leaf) => Some(leaf),
-    });
-    load(leaves.clone(), |leaf| leaf.recent().load());
-    load(leaves.clone(), |leaf| leaf.keys().load());
-    load_edges(leaves.zip(keys).zip(paths).map(|((leaf, key), path)| {
-        let place = leaf.keys().find(key);
-        path.set_place(place);
-        leaf.entries()
-            .edges(leaf.start_of(place.unwrap_or_else(|above| above)))
-    }));
-}
-
-/// Loads two bytes for each key, once all their addresses are known.
-#[inline]
-fn load_edges<'a>(edges: impl Iterator<Item = [&'a u8; 2]>) {
-    let mut all = [[&0; 2]; PREFETCH_KEYS_MAX];
-    all.iter_mut()
-        .zip(edges)
-        .for_each(|(to, edges)| *to = edges);
-    load(black_box(&all), |&[first, last]| usize::from(first ^ last));
 }

@@ -159,6 +159,12 @@ impl Recent {
         self.writes.load(Ordering::Relaxed).into()
     }
 
+    /// Whether two thirds of the words are used, for the writer.
+    #[inline]
+    pub(super) fn is_mostly_used(&self) -> bool {
+        3 * usize::from(self.used_words.load(Ordering::Relaxed)) >= 2 * WORDS
+    }
+
     pub(super) fn base(&self) -> i64 {
         self.base
     }
@@ -252,16 +258,6 @@ impl Recent {
         self.writes.store(self.len() as u8 + 1, Ordering::Relaxed);
         self.used_words.store(end as u8, Ordering::Relaxed);
         Some(())
-    }
-
-    /// Loads the words up to the first free one into the cache. The result has no meaning.
-    #[inline]
-    pub(super) fn load(&self) -> usize {
-        let free = usize::from(self.used_words.load(Ordering::Relaxed)).min(WORDS - 1);
-        // Their number is fixed, since the end of a loop would be mispredicted.
-        let words =
-            [0, free / 3, 2 * free / 3, free].map(|at| self.words[at].load(Ordering::Relaxed));
-        words.iter().fold(0, |sum, word| sum ^ *word as usize)
     }
 }
 

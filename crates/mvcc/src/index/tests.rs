@@ -2,8 +2,8 @@
 
 use super::check::{Shape, check, totals};
 use super::{
-    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Path,
-    Position, PruneAt, SharedTree, Tree, filled,
+    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Node,
+    Path, Position, PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -227,6 +227,8 @@ fn run(seed: u64, steps: usize, delete_percent: u64, hot_percent: u64) -> Shape 
     let mut shape = Shape::default();
     for _ in 0..steps {
         twin.main += 1;
+        // The server has always published a view, and a start never.
+        let _published = (rng.below(2) == 0).then(|| twin.tree.share());
         for sub in 0..1 + rng.below(4) as u32 {
             let key = if rng.below(100) < hot_percent {
                 b"k/hot".to_vec()
@@ -447,6 +449,62 @@ fn a_reader_finds_the_same_keys_while_the_writer_adds_and_deletes_others() {
             assert_eq!(shape.overwrites, shape.tombstones);
         }
     });
+}
+
+/// Puts the keys, each while a reader has the tree. Returns how many puts have copied their path.
+fn put_shared(tree: &mut Tree, keys: impl Iterator<Item = String>) -> usize {
+    let copies = keys.filter(|key| {
+        let earlier = tree.share();
+        let rev = Rev::new(tree.newest.main.max(2) + 1, 0);
+        tree.put(key.as_bytes(), rev, None);
+        tree.root.node.address() != earlier.root.node.address()
+    });
+    copies.count()
+}
+
+#[test]
+fn neighbours_that_are_nearly_used_up_share_one_copy_of_their_path() {
+    let leaf = |number: u32| {
+        let mut builder = Builder::default();
+        builder.push(
+            &[b'0' + number as u8],
+            false,
+            Entry::first(Rev::new(2, number)),
+        );
+        builder.finish()
+    };
+    let mut all = Built::default();
+    (0..3).for_each(|number| all.append(leaf(number)).unwrap());
+    let mut tree = all.into_tree();
+    let mut put = |key: &str, times| put_shared(&mut tree, std::iter::repeat_n(key.into(), times));
+    assert_eq!([put("0", 5), put("1", 1), put("2", 7)], [0; 3]);
+    let earlier = tree.share();
+    assert_eq!(check(&earlier).overwrites, 13);
+    assert_eq!(put_shared(&mut tree, ["2".into()].into_iter()), 1);
+    // Only that of the leaf with much space is still in place.
+    assert_eq!(
+        (check(&tree).overwrites, check(&earlier).overwrites),
+        (1, 13)
+    );
+}
+
+#[test]
+fn keys_in_order_fill_a_leaf_that_is_split_ahead_of_time() {
+    let (mut builder, count) = (Builder::default(), 2 * filled(LEAF_ENTRIES_MAX) as u32);
+    for number in 0..count {
+        let key = format!("{number:02}");
+        builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
+    }
+    let mut tree = builder.finish().into_tree();
+    // The second leaf gets nearly full, and then the first is split.
+    let keys = ["14", "00", "00"].map(String::from);
+    assert_eq!(put_shared(&mut tree, keys.into_iter()), 1);
+    let Node::Inner(root) = &tree.root.node else {
+        panic!("there were two leaves");
+    };
+    let entries = root.children.iter().map(|leaf| leaf.sum.get().entries);
+    assert_eq!(Vec::from_iter(entries), [4, 5, 7, 1]);
+    check(&tree);
 }
 
 #[test]

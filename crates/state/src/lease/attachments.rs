@@ -9,11 +9,10 @@
 use super::run_set::RunSet;
 use arrayvec::ArrayVec;
 use bytes::Bytes;
-use std::borrow::Borrow;
 use std::hint::select_unpredictable;
 use std::sync::Arc;
 use tenet_base::LeaseId;
-use tenet_base::cache_lines::{lines, load, load_bytes};
+use tenet_base::cache_lines::{prefetch, prefetch_start};
 use tenet_base::key_head::{common_len, head};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_store::Rev;
@@ -24,8 +23,6 @@ const RUN_LEN: usize = if cfg!(test) { 8 } else { 32 };
 const RUN_BYTES: usize = if cfg!(test) { 100 } else { 4 * 1024 };
 /// So many runs stay in the processor's cache.
 const CACHED_RUNS: usize = if cfg!(test) { 2 } else { 256 };
-/// Bytes of keys that are loaded of a run. The processor reads ahead by itself in more.
-const LOADED_BYTES_MAX: usize = 1024;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Attachments {
@@ -35,7 +32,12 @@ pub(super) struct Attachments {
     /// `None` for one that has lost all its keys. A change copies a run that is shared.
     runs: Vec<Option<Arc<Run>>>,
     vacant: usize,
+    /// The numbers of the runs that were prefetched last.
+    prefetched: Numbers,
 }
+
+/// The numbers of the runs for a group of revisions.
+type Numbers = ArrayVec<usize, PREFETCH_KEYS_MAX>;
 
 /// A key that was removed.
 #[derive(Clone, Copy, Debug)]
@@ -93,10 +95,12 @@ impl Attachments {
     pub(super) fn remove(&mut self, revs: &[Rev], mut removed: impl FnMut(Detached<'_>)) {
         // From the last on, which moves the fewest others.
         for group in revs.rchunks(PREFETCH_KEYS_MAX) {
-            let numbers = self.numbers_of(group);
-            if group.len() > 1 {
-                self.load(&numbers);
+            if let [rev] = group {
+                self.remove_from(self.number_of(*rev), *rev, &mut removed);
+                continue;
             }
+            let numbers = self.numbers_of(group);
+            self.load(&numbers);
             for (rev, number) in group.iter().zip(numbers).rev() {
                 self.remove_from(number, *rev, &mut removed);
             }
@@ -128,19 +132,27 @@ impl Attachments {
     }
 
     /// Loads the runs of at most [`PREFETCH_KEYS_MAX`] revisions into that cache.
-    pub(super) fn prefetch(&self, revs: &[Rev]) {
-        self.load(&self.numbers_of(revs));
+    pub(super) fn prefetch(&mut self, revs: &[Rev]) {
+        self.prefetched = self.numbers_of(revs);
+        self.load(&self.prefetched);
     }
 
     fn load(&self, numbers: &[usize]) {
         let distinct = numbers.chunk_by(usize::eq);
-        let runs = distinct.filter_map(|same| self.runs.get(same[0])?.as_ref());
-        load_runs(&ArrayVec::<_, PREFETCH_KEYS_MAX>::from_iter(runs));
+        load_runs(distinct.filter_map(|same| self.runs.get(same[0])?.as_ref()));
+    }
+
+    /// The number of the only run that can have `rev`. It is searched only if it was not prefetched.
+    fn number_of(&self, rev: Rev) -> usize {
+        let is_begun = |number| self.starts.get(number).is_some_and(|start| *start <= rev);
+        let mut guesses = self.prefetched.iter().copied();
+        let guess = guesses.find(|number| is_begun(*number) && !is_begun(number + 1));
+        guess.unwrap_or_else(|| self.numbers_of(&[rev])[0])
     }
 
     /// For each revision, the number of the only run that can have it. The binary searches go in step and
     /// without branches, so that their misses overlap.
-    fn numbers_of(&self, revs: &[Rev]) -> ArrayVec<usize, PREFETCH_KEYS_MAX> {
+    fn numbers_of(&self, revs: &[Rev]) -> Numbers {
         let mut numbers = ArrayVec::from_iter(revs.iter().map(|_| 0));
         let mut left = self.starts.len();
         while left > 1 {
@@ -161,7 +173,7 @@ impl Attachments {
             let numbers = self.numbers_of(group);
             let found = numbers.iter().flat_map(|number| &self.runs[*number]);
             // An atomic operation waits for its cache miss.
-            load(found.clone(), Arc::strong_count);
+            found.clone().for_each(|run| prefetch_start(&**run));
             runs.extend(found.cloned());
         }
         assert!(
@@ -184,15 +196,11 @@ fn place(rev: Rev) -> i128 {
 }
 
 /// Follows one more pointer of all runs with each pass.
-fn load_runs(runs: &[impl Borrow<Arc<Run>>]) {
-    let runs = runs.iter().map(Borrow::borrow);
-    load(runs.clone(), |run| Arc::strong_count(run) ^ run.keys.len());
-    load(runs.clone(), |run| {
-        run.attachments[0].sub as usize ^ run.keys.first().map_or(0, |byte| usize::from(*byte))
-    });
+fn load_runs<'a>(runs: impl Iterator<Item = &'a Arc<Run>> + Clone) {
+    runs.clone().for_each(|run| prefetch(&**run));
     for run in runs {
-        load(lines(&run.attachments), |one| one.sub as usize);
-        load_bytes(lines(&run.keys[..run.keys.len().min(LOADED_BYTES_MAX)]));
+        prefetch(&run.attachments[..]);
+        prefetch(&run.keys[..]);
     }
 }
 
@@ -217,7 +225,7 @@ impl Run {
     }
 
     fn has(&self, lease: LeaseId) -> bool {
-        self.attachments.iter().any(|one| one.lease == lease)
+        self.attachments.iter().rev().any(|one| one.lease == lease)
     }
 
     fn push(&mut self, rev: Rev, key: &[u8], lease: LeaseId) {
@@ -273,7 +281,7 @@ impl LeaseKeys {
         let groups = self
             .runs
             .chunks(PREFETCH_KEYS_MAX)
-            .inspect(|runs| load_runs(runs));
+            .inspect(|runs| load_runs(runs.iter()));
         let entries = groups.flatten().flat_map(|run| run.entries());
         let own = entries.filter(|(_, lease)| *lease == self.id);
         let mut keys = Vec::from_iter(own.map(|(key, _)| (0, key)));
@@ -335,6 +343,10 @@ mod tests {
             let (span, count) = (next.min(1 << rng.below(12)), rng.below(12));
             let mut some = Vec::from_iter((0..count).map(|_| rev(next - rng.below(span))));
             some.sort_unstable();
+            // Otherwise the guesses are for other revisions, or from before runs were moved.
+            if rng.below(2) == 0 {
+                all.prefetch(&some);
+            }
             let mut expected = some.iter().rev().filter_map(|rev| twin.remove(rev));
             all.remove(&some, |gone| {
                 assert_eq!(Some((gone.key.to_vec(), gone.lease)), expected.next());

@@ -1,0 +1,104 @@
+//! Writes that do not fit in place: they replace their leaf, and copy the shared nodes above it.
+//!
+//! A copy of an inner node changes the reference count of each child, and so does the drop of the original.
+//! That costs more than a new leaf. So once the parent of a leaf is copied, its other leaves that would soon
+//! need the same are replaced too.
+
+use super::inner::{Inner, Sep};
+use super::{Change, Child, Entry, INNER_CHILDREN_MAX, Node, Path};
+use std::sync::Arc;
+use tenet_store::Rev;
+
+/// The new right neighbour of a subtree, with the separator before it.
+pub(super) type Split = (Sep, Child);
+
+/// Inserts a new head of `key` into the subtree. It is searched from where `path` ends.
+pub(super) fn write(
+    child: &mut Child,
+    key: &[u8],
+    mut path: Path,
+    make: impl FnOnce(Option<&Entry>) -> Entry,
+) -> (Change, Option<Split>) {
+    let inner = match &mut child.node {
+        Node::Inner(inner) => inner,
+        Node::Leaf(leaf) => {
+            let place = leaf.keys().find(key);
+            let head = leaf.head(place, key, Rev::MAX);
+            let superseded = head.filter(|head| !head.tombstone).map(|head| head.rev());
+            let entry = make(head.as_ref());
+            let change = Change { entry, superseded };
+            *leaf = leaf.with_head(place, key, entry);
+            if leaf.is_too_large() {
+                let is_last = leaf.keys().has_at(leaf.keys().len() - 1, key);
+                let split = leaf.split_off(is_last);
+                child.summarize();
+                return (change, Some(split));
+            }
+            child.sum.update(|sum| {
+                sum.live -= u64::from(superseded.is_some());
+                sum.add_entry(&entry, true);
+                sum.entries = leaf.entries().len() as u64;
+            });
+            return (change, None);
+        }
+    };
+    let is_shared = Arc::strong_count(inner) > 1;
+    let inner = Arc::make_mut(inner);
+    let at = path.pop_front().unwrap_or_else(|| inner.child_of_head(key));
+    debug_assert_eq!(at, inner.child_of_head(key));
+    let before = inner.children[at].sum.get();
+    let (change, split) = write(&mut inner.children[at], key, path, make);
+    let renews = is_shared && matches!(inner.children[at].node, Node::Leaf(_));
+    if split.is_none() && !renews {
+        let after = inner.children[at].sum.get();
+        child.sum.update(|sum| {
+            sum.entries += after.entries - before.entries;
+            sum.live = sum.live + after.live - before.live;
+            sum.liveness_changed = sum.liveness_changed.max(after.liveness_changed);
+        });
+        return (change, None);
+    }
+    if let Some((sep, right)) = split {
+        inner.insert(at, &sep, right);
+    }
+    if renews {
+        renew_leaves(inner);
+    }
+    let split = inner.is_too_large().then(|| {
+        let (sep, right) = inner.split(at + 1);
+        (sep, Child::new(right))
+    });
+    child.summarize();
+    (change, split)
+}
+
+/// Replaces the leaves that have little space left for writes in place. Those that are nearly full are split,
+/// as long as their parent need not be.
+fn renew_leaves(parent: &mut Inner) {
+    for child in &parent.children {
+        if let Node::Leaf(leaf) = &child.node
+            && leaf.is_due_for_renewal()
+        {
+            leaf.prefetch();
+        }
+    }
+    // From the last on, since a split moves the later ones.
+    for at in (0..parent.children.len()).rev() {
+        let has_space = parent.children.len() < INNER_CHILDREN_MAX;
+        let child = &mut parent.children[at];
+        let leaf = match &mut child.node {
+            Node::Leaf(leaf) if leaf.is_due_for_renewal() => leaf,
+            _ => continue,
+        };
+        let old = std::mem::replace(leaf, leaf.as_of(Rev::MAX).into_owned());
+        if has_space && leaf.is_nearly_full() {
+            let (sep, right) = leaf.split_off(old.was_appended_to());
+            child.summarize();
+            parent.insert(at, &sep, right);
+        } else {
+            // Overwrites in place were not counted.
+            let entries = leaf.entries().len() as u64;
+            child.sum.update(|sum| sum.entries = entries);
+        }
+    }
+}
