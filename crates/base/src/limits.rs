@@ -57,6 +57,8 @@ pub const RAFT_MESSAGE_BYTES_MAX: u64 = 1024 * 1024;
 pub const PEER_WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Wait before a request to a leader that has not responded is repeated.
 pub const LEADER_RETRY_MS: u64 = 50;
+/// Time between two checks whether the leader that has not responded still leads.
+pub const LEADER_CHECK_MS: u64 = 200;
 /// How long a member must have been reachable to count as connected when members are changed (etcd:
 /// 5 s).
 pub const MEMBER_HEALTHY_MS: u64 = 5_000;
@@ -110,13 +112,17 @@ pub const PEER_PROBE_INTERVAL_MS: u64 = 4_000;
 pub const PEER_REMOTES_MAX: usize = 64;
 /// Connections to the listeners for members.
 pub const PEER_CONNECTIONS_MAX: usize = 1_024;
-/// Requests with the renewals of a single stream that a follower has under way, each on a connection.
-pub const PEER_RENEWAL_CALLS_MAX: usize = 96;
-/// The same for queries of a lease's time to live.
+/// Requests with the renewals of a single stream that a follower has under way to Tenet, each on a connection.
+pub const PEER_RENEWAL_CALLS_MAX: usize = 64;
+/// The same with those of many streams.
+pub const PEER_SHARED_RENEWAL_CALLS_MAX: usize = 32;
+/// The same with a query of a lease's time to live, also to etcd.
 pub const PEER_QUERY_CALLS_MAX: usize = 32;
 // Six followers leave a quarter of the leader's connections to Raft and other requests.
-const _: () =
-    assert!(6 * (PEER_RENEWAL_CALLS_MAX + PEER_QUERY_CALLS_MAX) <= PEER_CONNECTIONS_MAX / 4 * 3);
+const _: () = assert!(
+    6 * (PEER_RENEWAL_CALLS_MAX + PEER_SHARED_RENEWAL_CALLS_MAX + PEER_QUERY_CALLS_MAX)
+        <= PEER_CONNECTIONS_MAX / 4 * 3
+);
 /// Bytes of posted messages that have not arrived completely, of all connections together.
 pub const PEER_PARTIAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Largest request from one member to another that is not a Raft message.
@@ -226,7 +232,7 @@ pub const LEASE_CHECKPOINTS_PER_TICK_MAX: usize = 10_000;
 pub const LEASE_RENEWALS_TOGETHER_MAX: usize = 4_096;
 /// How long renewals wait for the response to the last request before they are forwarded in the next.
 pub const LEASE_RENEWALS_GATHER_MS: u64 = 20;
-/// How long streams wait for the response to such a shared request before each asks by itself.
+/// How long streams wait for the response to such a shared request before each also asks by itself.
 pub const LEASE_RENEWALS_SHARED_MS: u64 = 500;
 /// Renewals that one member requests from another in parallel if that member accepts only one in a
 /// request, as etcd does.

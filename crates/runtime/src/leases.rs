@@ -4,6 +4,7 @@
 //! calling task: it answers at once, or registers a waiter that is completed when a retry makes
 //! sense.
 
+use crate::forward::OnNewLeader;
 use crate::node::{Node, unexpected};
 use crate::waiter::{Answered, TaskWaiter};
 use tenet_base::LeaseId;
@@ -99,8 +100,8 @@ impl Node {
     /// Renews leases here if this member leads, else on the leader.
     async fn renew_all(&self, ids: &[LeaseId]) -> Result<Vec<i64>, ApiError> {
         loop {
-            let forwarded = self.forward(|leader| self.forward_renewals(leader, ids.to_vec()));
-            if let Some(ttls) = forwarded.await? {
+            let ask = |leader| self.forward_renewals(leader, ids.to_vec());
+            if let Some(ttls) = self.forward(OnNewLeader::Repeat, ask).await? {
                 return Ok(ttls);
             }
             tokio::select! {
@@ -219,7 +220,8 @@ impl Node {
                 .await?;
         }
         loop {
-            let forwarded = self.forward(|leader| self.forward_time_to_live(leader, id, keys));
+            let ask = |leader| self.forward_time_to_live(leader, id, keys);
+            let forwarded = self.forward(OnNewLeader::Repeat, ask);
             match forwarded.await {
                 Ok(Some(response)) => {
                     let header = Some(self.header());

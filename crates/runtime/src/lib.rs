@@ -13,6 +13,7 @@ mod data_dir;
 mod disk;
 mod downgrade;
 mod fatal;
+mod forward;
 mod from_etcd;
 mod hand_over;
 mod held_commits;

@@ -7,6 +7,7 @@
 
 use crate::background;
 use crate::disk::ScratchFile;
+use crate::forward::OnNewLeader;
 use crate::node::Node;
 use bytes::Bytes;
 use std::fs::File;
@@ -443,7 +444,7 @@ impl Node {
     ) -> Result<MemberPromoteResponse, ApiError> {
         let id = MemberId(request.id);
         let promote = |leader| self.through_outlet(|o| o.promote(leader, id, token.clone()));
-        let members = self.forward(promote);
+        let members = self.forward(OnNewLeader::Wait, promote);
         let members = match members.await? {
             Some(members) => members,
             None => self.promote_here(id).await?,
@@ -557,33 +558,6 @@ impl Node {
             })
         };
         self.mailboxes().outlet(ask).unwrap_or_else(unconnected)
-    }
-
-    /// Forwards a request to the leader, and retries until there is a response or the request times
-    /// out. `None` if this member leads, or no leader is known.
-    pub(crate) async fn forward<T>(
-        &self,
-        ask: impl Fn(MemberId) -> ResponseFuture<Result<T, ForwardError>>,
-    ) -> Result<Option<T>, ApiError> {
-        let deadline = tokio::time::Instant::now() + self.request_timeout();
-        while let Some(leader) = self.leader() {
-            if leader == self.identity().member {
-                break;
-            }
-            let response = tokio::time::timeout_at(deadline, ask(leader)).await;
-            match response.map_err(|_| ApiError::Timeout)? {
-                Ok(response) => return Ok(Some(response)),
-                Err(ForwardError::Refused(error)) => return Err(error),
-                Err(ForwardError::Unavailable(why)) => {
-                    tracing::debug!(%leader, why, "failed to forward a request; retrying");
-                }
-            }
-            if tokio::time::Instant::now() >= deadline {
-                return Err(ApiError::Timeout);
-            }
-            tokio::time::sleep(Duration::from_millis(limits::LEADER_RETRY_MS)).await;
-        }
-        Ok(None)
     }
 
     /// Waits until another member leads.

@@ -29,7 +29,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
-use tenet_base::{MemberId, limits};
+use tenet_base::MemberId;
 use tenet_peer::{Client, PeerServer, PeerUrl, Transport};
 use tenet_runtime::{ETCD_VERSION, Node};
 use tenet_tls::{ClientTls, ServerTls};
@@ -96,10 +96,7 @@ pub struct PeerSettings {
 pub struct Peers {
     node: Node,
     client: Client,
-    /// For what is forwarded for single callers, who could otherwise use up the connections of the leader.
-    /// Queries have their own, so that they cannot delay renewals.
-    renewal_client: Client,
-    query_client: Client,
+    lease_clients: outlet::LeaseClients,
     tls: Option<ServerTls>,
     snapshot_dir: PathBuf,
     authenticator: Arc<Authenticator>,
@@ -129,8 +126,7 @@ impl Peers {
         let client = Client::new(dial_timeout, 2 * dial_timeout, client_tls);
         let peers = Arc::new(Peers {
             node: node.clone(),
-            renewal_client: client.limited_to(limits::PEER_RENEWAL_CALLS_MAX),
-            query_client: client.limited_to(limits::PEER_QUERY_CALLS_MAX),
+            lease_clients: outlet::LeaseClients::of(&client),
             client,
             tls: settings.tls.server,
             snapshot_dir: settings.snapshot_dir,

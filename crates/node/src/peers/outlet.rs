@@ -13,6 +13,24 @@ use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
 use tenet_runtime::{ForwardError, PeerTransport, ResponseFuture, ttl_or_zero};
 
+/// The clients for what callers make this member forward, which could otherwise use up the connections of the
+/// leader. Each kind has its own limit, so that it cannot delay the others.
+pub(super) struct LeaseClients {
+    shared: Client,
+    alone: Client,
+    queries: Client,
+}
+
+impl LeaseClients {
+    pub(super) fn of(client: &Client) -> LeaseClients {
+        LeaseClients {
+            shared: client.limited_to(limits::PEER_SHARED_RENEWAL_CALLS_MAX),
+            alone: client.limited_to(limits::PEER_RENEWAL_CALLS_MAX),
+            queries: client.limited_to(limits::PEER_QUERY_CALLS_MAX),
+        }
+    }
+}
+
 impl PeerTransport for Peers {
     fn send(&self, messages: Vec<Message>) {
         self.transport().send(messages);
@@ -53,7 +71,7 @@ impl PeerTransport for Peers {
     }
 
     fn renew(&self, leader: MemberId, lease: LeaseId) -> ResponseFuture<Result<i64, ForwardError>> {
-        let (client, urls) = (self.renewal_client.clone(), self.urls_of(leader));
+        let (client, urls) = (self.lease_clients.alone.clone(), self.urls_of(leader));
         Box::pin(async move { flat(client.keep_alive(&urls, lease).await) })
     }
 
@@ -62,21 +80,21 @@ impl PeerTransport for Peers {
         leader: MemberId,
         leases: Vec<LeaseId>,
     ) -> ResponseFuture<Result<Vec<i64>, ForwardError>> {
-        // Only Tenet takes this form, and several renewals in a request.
-        let is_tenet = self.transport().snapshot_form(leader) == Form::Entries;
-        let (node, client) = (self.node.clone(), self.client.clone());
+        // Only Tenet takes this form, and several renewals in a request. etcd needs a connection for each
+        // renewal under way, and does not limit them.
+        if self.transport().snapshot_form(leader) != Form::Entries {
+            let (client, urls) = (self.client.clone(), self.urls_of(leader));
+            return Box::pin(async move { renew_alone(&client, &urls, leases).await });
+        }
+        let (node, client) = (self.node.clone(), self.lease_clients.shared.clone());
         let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
             let (client, urls) = (client.clone(), urls_of(&node, leader));
             Box::pin(async move { shared(client.keep_alive_all(&urls, &leases).await) })
         };
-        let (node, client) = (self.node.clone(), self.renewal_client.clone());
-        let renewals = self.renewals.clone();
-        Box::pin(async move {
-            if is_tenet && let Some(ttls) = renewals.renew(leader, leases.clone(), send).await? {
-                return Ok(ttls);
-            }
-            renew_alone(&client, &urls_of(&node, leader), leases).await
-        })
+        let (node, client) = (self.node.clone(), self.lease_clients.alone.clone());
+        let (renewals, own) = (self.renewals.clone(), leases.clone());
+        let alone = async move { renew_alone(&client, &urls_of(&node, leader), own).await };
+        Box::pin(async move { renewals.renew(leader, leases, send, alone).await })
     }
 
     fn time_to_live(
@@ -85,7 +103,7 @@ impl PeerTransport for Peers {
         lease: LeaseId,
         keys: bool,
     ) -> ResponseFuture<Result<LeaseTimeToLiveResponse, ForwardError>> {
-        let (client, urls) = (self.query_client.clone(), self.urls_of(leader));
+        let (client, urls) = (self.lease_clients.queries.clone(), self.urls_of(leader));
         Box::pin(async move { flat(client.time_to_live(&urls, lease, keys).await) })
     }
 

@@ -4,7 +4,8 @@
 //! A renewal leaves at once, unless a request is under way: then with all others that come meanwhile.
 //!
 //! The leader answers for an expired lease only once it is revoked. That must not make other clients lose
-//! theirs, so neither the next request nor the other streams in this one wait long for it.
+//! theirs, so the next request does not wait long for it, and the other streams in this one soon ask alone as well.
+//! If the whole leader was slow, the shared response comes first, and ends their wait for a connection.
 //!
 //! Invariant: a renewal is answered from a request that left after it came. The queue needs no limit of its
 //! own: [`LEASE_RENEWALS_TOGETHER_MAX`] leave as soon as they are taken, without a wait for the leader.
@@ -36,13 +37,34 @@ struct Asked {
 pub(super) struct Renewals(Arc<Mutex<BTreeMap<MemberId, VecDeque<Asked>>>>);
 
 impl Renewals {
-    /// Renews the leases of one stream. `send` makes a request to that leader.
+    /// Renews the leases of one stream. `send` makes a shared request to that leader, `alone` one for them only.
     pub(super) async fn renew(
         &self,
         leader: MemberId,
         leases: Vec<LeaseId>,
         send: impl Fn(Vec<LeaseId>) -> ResponseFuture<Renewed> + Send + 'static,
-    ) -> Renewed {
+        alone: impl Future<Output = Result<Vec<i64>, ForwardError>>,
+    ) -> Result<Vec<i64>, ForwardError> {
+        let mut shared = self.share(leader, leases, send);
+        match timeout(Duration::from_millis(LEASE_RENEWALS_SHARED_MS), &mut shared).await {
+            Ok(renewed) => match renewed.unwrap_or(Ok(None))? {
+                Some(ttls) => Ok(ttls),
+                None => alone.await,
+            },
+            Err(_) => tokio::select! {
+                renewed = alone => renewed,
+                Ok(Ok(Some(ttls))) = shared => Ok(ttls),
+            },
+        }
+    }
+
+    /// Adds the leases to the next request.
+    fn share(
+        &self,
+        leader: MemberId,
+        leases: Vec<LeaseId>,
+        send: impl Fn(Vec<LeaseId>) -> ResponseFuture<Renewed> + Send + 'static,
+    ) -> oneshot::Receiver<Renewed> {
         let (reply, renewed) = oneshot::channel();
         if self.push(leader, Asked { leases, reply }) {
             let renewals = self.clone();
@@ -58,7 +80,7 @@ impl Renewals {
                 }
             });
         }
-        renewed.await.unwrap_or(Ok(None))
+        renewed
     }
 
     /// Returns whether no task sends to this leader yet.
@@ -87,11 +109,18 @@ impl Renewals {
 }
 
 /// Gives each stream its part of the response, which has a TTL for every lease.
-async fn answer(batch: Vec<Asked>, request: ResponseFuture<Renewed>) {
-    let renewed = timeout(Duration::from_millis(LEASE_RENEWALS_SHARED_MS), request).await;
-    let mut ttls = renewed
-        .unwrap_or(Ok(None))
-        .map(|ttls| ttls.map(Vec::into_iter));
+/// The request ends once no stream waits for it.
+async fn answer(mut batch: Vec<Asked>, request: ResponseFuture<Renewed>) {
+    let abandoned = async {
+        for asked in &mut batch {
+            asked.reply.closed().await;
+        }
+    };
+    let renewed = tokio::select! {
+        renewed = request => renewed,
+        () = abandoned => return,
+    };
+    let mut ttls = renewed.map(|ttls| ttls.map(Vec::into_iter));
     for Asked { leases, reply } in batch {
         // The receiver is gone if the client has disconnected.
         let _ = reply.send(match &mut ttls {
@@ -104,6 +133,7 @@ async fn answer(batch: Vec<Asked>, request: ResponseFuture<Renewed>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt as _;
     use futures_util::future::join_all;
     use tokio::time::{Instant, sleep};
 
@@ -111,6 +141,12 @@ mod tests {
     const EXPIRED: i64 = -1;
     /// One with this fails.
     const FAILING: i64 = -2;
+    /// The response to one with this is late.
+    const SLOW: i64 = -3;
+    /// One with this is refused.
+    const REFUSED: i64 = -4;
+    /// The time of a request for one stream. Its response has no TTLs, so that a test can tell.
+    const ALONE_MS: u64 = 100;
 
     /// Leaders that answer after 5 ms, with the ids as TTLs.
     #[derive(Default)]
@@ -122,16 +158,26 @@ mod tests {
 
     impl Leaders {
         /// Returns the result, and after how many milliseconds it came.
-        async fn renew(&self, at_ms: u64, leader: u64, ids: Vec<i64>) -> (Renewed, u64) {
+        async fn renew(
+            &self,
+            at_ms: u64,
+            leader: u64,
+            ids: Vec<i64>,
+        ) -> (Result<Vec<i64>, ForwardError>, u64) {
             let (began, requests) = (Instant::now(), Arc::clone(&self.requests));
             sleep(Duration::from_millis(at_ms)).await;
             let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
                 requests.lock().push((leader, leases.len()));
-                Box::pin(respond(leases.iter().map(|id| id.get()).collect()))
+                let (ids, held) = (leases.iter().map(|id| id.get()).collect(), requests.clone());
+                Box::pin(respond(ids).inspect(move |_| drop(held)))
             };
             let leases = ids.into_iter().map(LeaseId).collect();
-            let renewed = self.renewals.renew(MemberId(leader), leases, send).await;
-            (renewed, began.elapsed().as_millis() as u64)
+            let alone = async {
+                sleep(Duration::from_millis(ALONE_MS)).await;
+                Ok(Vec::new())
+            };
+            let renewed = self.renewals.renew(MemberId(leader), leases, send, alone);
+            (renewed.await, began.elapsed().as_millis() as u64)
         }
     }
 
@@ -140,6 +186,11 @@ mod tests {
         match ids[0] {
             EXPIRED => std::future::pending().await,
             FAILING => Err(ForwardError::Unavailable(String::new())),
+            SLOW => {
+                sleep(Duration::from_millis(LEASE_RENEWALS_SHARED_MS)).await;
+                Ok(Some(ids))
+            }
+            REFUSED => Ok(None),
             _ => Ok(Some(ids)),
         }
     }
@@ -158,7 +209,7 @@ mod tests {
         ];
         let streams = streams.map(async |(at_ms, leader, ids, done_ms)| {
             let renewed = leaders.renew(at_ms, leader, ids.clone()).await;
-            assert_eq!(renewed, (Ok(Some(ids)), done_ms));
+            assert_eq!(renewed, (Ok(ids), done_ms));
         });
         assert!(tokio::join!(gone, join_all(streams)).0.is_err());
         let expected = [
@@ -176,8 +227,20 @@ mod tests {
         let leaders = Leaders::default();
         let streams = [(0, EXPIRED), (0, 1), (1, 2)];
         let all = join_all(streams.map(|(at_ms, id)| leaders.renew(at_ms, 1, vec![id]))).await;
-        assert_eq!(all[1], (Ok(None), LEASE_RENEWALS_SHARED_MS));
-        assert_eq!(all[2], (Ok(Some(vec![2])), LEASE_RENEWALS_GATHER_MS + 5));
+        assert_eq!(all[1], (Ok(vec![]), LEASE_RENEWALS_SHARED_MS + ALONE_MS));
+        assert_eq!(all[2], (Ok(vec![2]), LEASE_RENEWALS_GATHER_MS + 5));
+        // Each request under way has a reference.
+        sleep(Duration::from_millis(1)).await;
+        assert_eq!(Arc::strong_count(&leaders.requests), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_response_still_counts_and_after_a_refusal_streams_ask_alone() {
+        let leaders = Leaders::default();
+        let late = (Ok(vec![SLOW]), LEASE_RENEWALS_SHARED_MS + 5);
+        assert_eq!(leaders.renew(0, 1, vec![SLOW]).await, late);
+        let alone = (Ok(vec![]), 5 + ALONE_MS);
+        assert_eq!(leaders.renew(0, 1, vec![REFUSED]).await, alone);
     }
 
     #[tokio::test(start_paused = true)]
