@@ -93,7 +93,9 @@ impl PeerTransport for Peers {
         };
         let (node, client) = (self.node.clone(), self.lease_clients.alone.clone());
         let (renewals, own) = (self.renewals.clone(), leases.clone());
-        let alone = async move { renew_alone(&client, &urls_of(&node, leader), own).await };
+        let alone = move || -> ResponseFuture<_> {
+            Box::pin(async move { renew_alone(&client, &urls_of(&node, leader), own).await })
+        };
         Box::pin(async move { renewals.renew(leader, leases, send, alone).await })
     }
 

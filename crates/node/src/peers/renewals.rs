@@ -38,21 +38,22 @@ pub(super) struct Renewals(Arc<Mutex<BTreeMap<MemberId, VecDeque<Asked>>>>);
 
 impl Renewals {
     /// Renews the leases of one stream. `send` makes a shared request to that leader, `alone` one for them only.
+    /// That is rare, and its future is large, so it is made only when it is needed.
     pub(super) async fn renew(
         &self,
         leader: MemberId,
         leases: Vec<LeaseId>,
         send: impl Fn(Vec<LeaseId>) -> ResponseFuture<Renewed> + Send + 'static,
-        alone: impl Future<Output = Result<Vec<i64>, ForwardError>>,
+        alone: impl FnOnce() -> ResponseFuture<Result<Vec<i64>, ForwardError>>,
     ) -> Result<Vec<i64>, ForwardError> {
         let mut shared = self.share(leader, leases, send);
         match timeout(Duration::from_millis(LEASE_RENEWALS_SHARED_MS), &mut shared).await {
             Ok(renewed) => match renewed.unwrap_or(Ok(None))? {
                 Some(ttls) => Ok(ttls),
-                None => alone.await,
+                None => alone().await,
             },
             Err(_) => tokio::select! {
-                renewed = alone => renewed,
+                renewed = alone() => renewed,
                 Ok(Ok(Some(ttls))) = shared => Ok(ttls),
             },
         }
@@ -108,8 +109,8 @@ impl Renewals {
     }
 }
 
-/// Gives each stream its part of the response, which has a TTL for every lease.
-/// The request ends once no stream waits for it.
+/// Gives each stream its part of the response, which has a TTL for every lease. The request ends once no stream
+/// waits for it.
 async fn answer(mut batch: Vec<Asked>, request: ResponseFuture<Renewed>) {
     let abandoned = async {
         for asked in &mut batch {
@@ -172,9 +173,9 @@ mod tests {
                 Box::pin(respond(ids).inspect(move |_| drop(held)))
             };
             let leases = ids.into_iter().map(LeaseId).collect();
-            let alone = async {
-                sleep(Duration::from_millis(ALONE_MS)).await;
-                Ok(Vec::new())
+            let alone = || {
+                let response = sleep(Duration::from_millis(ALONE_MS));
+                response.map(|()| Ok(Vec::new())).boxed()
             };
             let renewed = self.renewals.renew(MemberId(leader), leases, send, alone);
             (renewed.await, began.elapsed().as_millis() as u64)
