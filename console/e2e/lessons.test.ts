@@ -12,6 +12,8 @@ import { numberOf, openPage, startLab, type Lab } from "./lab.ts";
  * do: the lab advances by frames, and a busy machine draws few.
  */
 const LESSON_US_MAX = 30_000_000;
+/** Looks at a clock that stands still, after which the lab is taken to wait for another click. */
+const STILL_LOOKS_MAX = 100;
 
 /** With RECORD=1, stores the runs for the lesson tests that need no browser. */
 async function record(id: string, url: string) {
@@ -36,6 +38,7 @@ test.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id
   const steps = lessons.find((lesson) => lesson.id === id)!.steps.length;
   const offer = guide.locator("[data-offer]");
   let taken = "";
+  let still = { at_us: 0, looks: 0 };
   while ((await numberOf(page, "[data-lesson]", "data-done")) < steps) {
     const now = `${await guide.getAttribute("data-done")} ${(await offer.count()) ? await offer.textContent({ timeout: 500 }).catch(() => "") : ""}`;
     // Each offer is used once. Then time must pass until the step is done.
@@ -44,7 +47,11 @@ test.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id
       await offer.click({ timeout: 2000 }).catch(() => (taken = ""));
     }
     await page.waitForTimeout(50);
-    if ((await numberOf(page, "[data-now]", "data-now")) > LESSON_US_MAX) {
+    const at_us = await numberOf(page, "[data-now]", "data-now");
+    still = { at_us, looks: at_us === still.at_us ? still.looks + 1 : 1 };
+    // A step that pauses the lab can be entered again between two looks, with the same offer.
+    if (still.looks % STILL_LOOKS_MAX === 0) taken = "";
+    if (at_us > LESSON_US_MAX) {
       throw new Error(
         `stuck after ${now}: ${await page.locator("[data-caption]").textContent()}; ${page.url()}`,
       );
