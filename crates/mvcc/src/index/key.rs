@@ -24,27 +24,27 @@ impl<'a> KeyRef<'a> {
         self.prefix.len() + self.rest.len()
     }
 
-    fn byte(&self, at: usize) -> u8 {
-        match at.checked_sub(self.prefix.len()) {
-            None => self.prefix[at],
-            Some(at) => self.rest[at],
-        }
-    }
-
     /// The length of the common prefix of both keys.
     pub(crate) fn common_len(&self, other: &KeyRef<'_>) -> usize {
-        let len = self.len().min(other.len());
-        (0..len)
-            .find(|&at| self.byte(at) != other.byte(at))
-            .unwrap_or(len)
+        let (short, long) = match self.prefix.len() <= other.prefix.len() {
+            true => (self, other),
+            false => (other, self),
+        };
+        let common = short.common_with(long.prefix);
+        if common < long.prefix.len() {
+            return common;
+        }
+        common + common_len(&short.rest[common - short.prefix.len()..], long.rest)
     }
 
     /// The length of the common prefix with `key`.
+    #[inline]
     pub(crate) fn common_with(&self, key: &[u8]) -> usize {
-        match key.strip_prefix(self.prefix) {
-            Some(rest) => self.prefix.len() + common_len(self.rest, rest),
-            None => common_len(self.prefix, key),
+        let common = common_len(self.prefix, key);
+        if common < self.prefix.len() {
+            return common;
         }
+        common + common_len(self.rest, &key[common..])
     }
 
     /// Appends part of the key's bytes.
@@ -94,6 +94,27 @@ impl<'a> KeyRange<'a> {
             [] => KeyRange::One(key),
             [0] => KeyRange::From(key, None),
             _ => KeyRange::From(key, Some(range_end)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_common_prefix_does_not_depend_on_where_keys_are_divided() {
+        let keys = ["", "a", "ab", "abc", "abd", "acc", "bbc"].map(str::as_bytes);
+        let parts = keys
+            .iter()
+            .flat_map(|key| (0..=key.len()).map(|at| key.split_at(at)));
+        let all = Vec::from_iter(parts.map(|(prefix, rest)| KeyRef { prefix, rest }));
+        for one in &all {
+            for other in &all {
+                let expected = common_len(&one.to_vec(), &other.to_vec());
+                assert_eq!(one.common_len(other), expected);
+                assert_eq!(one.common_with(&other.to_vec()), expected);
+            }
         }
     }
 }
