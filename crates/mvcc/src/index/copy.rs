@@ -48,8 +48,8 @@ pub(super) fn write(
     debug_assert_eq!(at, inner.child_of_head(key));
     let before = inner.children[at].sum.get();
     let (change, split) = write(&mut inner.children[at], key, path, make);
-    let renews = is_shared && matches!(inner.children[at].node, Node::Leaf(_));
-    if split.is_none() && !renews {
+    let replaces_leaves = is_shared && matches!(inner.children[at].node, Node::Leaf(_));
+    if split.is_none() && !replaces_leaves {
         let after = inner.children[at].sum.get();
         child.sum.update(|sum| {
             sum.entries += after.entries - before.entries;
@@ -61,8 +61,8 @@ pub(super) fn write(
     if let Some((sep, right)) = split {
         inner.insert(at, &sep, right);
     }
-    if renews {
-        renew_leaves(inner);
+    if replaces_leaves {
+        replace_used_leaves(inner);
     }
     let split = inner.is_too_large().then(|| {
         let (sep, right) = inner.split(at + 1);
@@ -74,10 +74,10 @@ pub(super) fn write(
 
 /// Replaces the leaves that have little space left for writes in place. Those that are nearly full are split,
 /// as long as their parent need not be.
-fn renew_leaves(parent: &mut Inner) {
+fn replace_used_leaves(parent: &mut Inner) {
     for child in &parent.children {
         if let Node::Leaf(leaf) = &child.node
-            && leaf.is_due_for_renewal()
+            && leaf.is_nearly_used_up()
         {
             leaf.prefetch();
         }
@@ -87,7 +87,7 @@ fn renew_leaves(parent: &mut Inner) {
         let has_space = parent.children.len() < INNER_CHILDREN_MAX;
         let child = &mut parent.children[at];
         let leaf = match &mut child.node {
-            Node::Leaf(leaf) if leaf.is_due_for_renewal() => leaf,
+            Node::Leaf(leaf) if leaf.is_nearly_used_up() => leaf,
             _ => continue,
         };
         let old = std::mem::replace(leaf, leaf.as_of(Rev::MAX).into_owned());

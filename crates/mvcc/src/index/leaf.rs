@@ -266,7 +266,7 @@ impl Leaf {
 
     /// Whether it is being written in place, and has little space left for that.
     #[inline]
-    pub(super) fn is_due_for_renewal(&self) -> bool {
+    pub(super) fn is_nearly_used_up(&self) -> bool {
         self.recent().is_mostly_used() || (self.recent().len() > 0 && self.is_nearly_full())
     }
 

@@ -100,7 +100,7 @@ impl Attachments {
                 continue;
             }
             let numbers = self.numbers_of(group);
-            self.load(&numbers);
+            self.prefetch_numbered(&numbers);
             for (rev, number) in group.iter().zip(numbers).rev() {
                 self.remove_from(number, *rev, &mut removed);
             }
@@ -134,12 +134,12 @@ impl Attachments {
     /// Loads the runs of at most [`PREFETCH_KEYS_MAX`] revisions into that cache.
     pub(super) fn prefetch(&mut self, revs: &[Rev]) {
         self.prefetched = self.numbers_of(revs);
-        self.load(&self.prefetched);
+        self.prefetch_numbered(&self.prefetched);
     }
 
-    fn load(&self, numbers: &[usize]) {
+    fn prefetch_numbered(&self, numbers: &[usize]) {
         let distinct = numbers.chunk_by(usize::eq);
-        load_runs(distinct.filter_map(|same| self.runs.get(same[0])?.as_ref()));
+        prefetch_runs(distinct.filter_map(|same| self.runs.get(same[0])?.as_ref()));
     }
 
     /// The number of the only run that can have `rev`. It is searched only if it was not prefetched.
@@ -196,7 +196,7 @@ fn place(rev: Rev) -> i128 {
 }
 
 /// Follows one more pointer of all runs with each pass.
-fn load_runs<'a>(runs: impl Iterator<Item = &'a Arc<Run>> + Clone) {
+fn prefetch_runs<'a>(runs: impl Iterator<Item = &'a Arc<Run>> + Clone) {
     runs.clone().for_each(|run| prefetch(&**run));
     for run in runs {
         prefetch(&run.attachments[..]);
@@ -281,7 +281,7 @@ impl LeaseKeys {
         let groups = self
             .runs
             .chunks(PREFETCH_KEYS_MAX)
-            .inspect(|runs| load_runs(runs.iter()));
+            .inspect(|runs| prefetch_runs(runs.iter()));
         let entries = groups.flatten().flat_map(|run| run.entries());
         let own = entries.filter(|(_, lease)| *lease == self.id);
         let mut keys = Vec::from_iter(own.map(|(key, _)| (0, key)));
