@@ -24,8 +24,7 @@ impl Node {
         ask: impl Fn(MemberId) -> ResponseFuture<Result<T, ForwardError>>,
     ) -> Result<Option<T>, ApiError> {
         let deadline = Instant::now() + self.request_timeout();
-        let other = || self.leader().filter(|id| *id != self.identity().member);
-        while let Some(leader) = other() {
+        while let Some(leader) = self.other_leader() {
             let is_outdated = || {
                 on_new_leader == OnNewLeader::Repeat && self.leader().is_some_and(|id| id != leader)
             };
@@ -43,6 +42,17 @@ impl Node {
             sleep(Duration::from_millis(limits::LEADER_RETRY_MS)).await;
         }
         Ok(None)
+    }
+
+    /// Waits until another member leads.
+    pub(crate) async fn follows(&self) {
+        while self.other_leader().is_none() {
+            sleep(Duration::from_millis(limits::LEADER_RETRY_MS)).await;
+        }
+    }
+
+    fn other_leader(&self) -> Option<MemberId> {
+        self.leader().filter(|id| *id != self.identity().member)
     }
 }
 

@@ -560,14 +560,6 @@ impl Node {
         self.mailboxes().outlet(ask).unwrap_or_else(unconnected)
     }
 
-    /// Waits until another member leads.
-    pub(crate) async fn follows(&self) {
-        let other = |leader| leader != self.identity().member;
-        while !self.leader().is_some_and(other) {
-            tokio::time::sleep(Duration::from_millis(limits::LEADER_RETRY_MS)).await;
-        }
-    }
-
     pub(crate) fn forward_renewals(
         &self,
         leader: MemberId,
