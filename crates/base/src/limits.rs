@@ -454,10 +454,16 @@ pub const STORE_RECORDS_BEHIND_INDEX_MIN: u64 = 100_000;
 /// Bytes of such records for each entry of the index, about four times what the index takes in its
 /// file. Reading long records would otherwise be most of a start.
 pub const STORE_BYTES_BEHIND_INDEX_PER_ENTRY: u64 = 64;
+/// Bytes of long records after which the index is written although they are few,
+pub const STORE_BYTES_BEHIND_INDEX_MIN: u64 = 64 * 1024 * 1024;
+/// and for each byte of its last file, so that it adds little to what is written.
+pub const STORE_BYTES_BEHIND_INDEX_PER_BYTE: u64 = 16;
 /// Threads that decode the store at a start. More would wait for the one that joins their results.
 pub const START_THREADS_MAX: usize = 8;
 /// Pieces of work, each of about a millisecond, for which such a thread is started.
 pub const START_JOBS_PER_HELPER: usize = 32;
+/// Parts in which a start sorts the records behind the index. Each thread holds the keys of one, uncompressed.
+pub const START_RUNS_MAX: usize = 32;
 /// Largest manifest of a store that the reader accepts.
 pub const STORE_MANIFEST_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Target size of a chunk of a checkpoint.

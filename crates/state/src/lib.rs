@@ -21,6 +21,7 @@ mod durable;
 mod export;
 mod identity;
 mod import;
+mod index_backlog;
 mod kv;
 mod later_entries;
 mod lease;

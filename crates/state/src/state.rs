@@ -4,6 +4,7 @@ use crate::Member;
 use crate::applied::{Applied, ConfApplied, Fatal};
 use crate::auth::{Access, Auth, Requester};
 use crate::counts::Counts;
+use crate::index_backlog::Backlog;
 use crate::kv::Returned;
 use crate::lease::{Lease, LeaseKeys};
 use crate::quota::Quota;
@@ -11,7 +12,7 @@ use crate::tables::Tables;
 use crate::views::{ClusterView, StateView, StateViews};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
-use tenet_base::{Index, LeaseId, MemberId, Revision, Term, limits};
+use tenet_base::{Index, LeaseId, MemberId, Revision, Term};
 use tenet_mvcc::{Mvcc, Size};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{AlarmType, InternalRaftRequest};
@@ -334,12 +335,7 @@ impl State {
     /// or because a rewrite waits for it.
     #[must_use]
     pub fn wants_index(&self) -> bool {
-        let behind = self.store().appended_since_index();
-        let entries = self.mvcc.index_entries();
-        let record_bytes = self.store().size().live_bytes / entries.max(1);
-        let share = (record_bytes / limits::STORE_BYTES_BEHIND_INDEX_PER_ENTRY).max(4);
-        let most = limits::STORE_RECORDS_BEHIND_INDEX_MIN.max(entries / share);
-        behind >= most
+        Backlog::of(&self.mvcc).is_long()
             || (self.store().wants_index() && !self.compaction_pending())
             || self.store().wants_new_sides()
             || self.store().wants_flush()

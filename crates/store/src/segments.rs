@@ -314,6 +314,19 @@ impl Store {
         self.appended_since_index
     }
 
+    /// Bytes of the records that are newer than the durable index. A start reads them.
+    #[must_use]
+    pub fn bytes_behind_index(&self) -> u64 {
+        let from = Rev::new(self.manifest.index.revision.get().saturating_add(1), 0);
+        self.list.data_bytes_from(from) + self.pending.data_bytes() as u64
+    }
+
+    /// Bytes of the durable index.
+    #[must_use]
+    pub fn index_bytes(&self) -> u64 {
+        self.manifest.index.file.bytes
+    }
+
     /// Makes the first flush of this store, which has no files, replace the files of another one in
     /// the same directory. The other store must not start another job; its views stay valid.
     ///

@@ -175,6 +175,17 @@ impl View {
         set
     }
 
+    /// The bytes of all records from `from` on.
+    pub(crate) fn data_bytes_from(&self, from: Rev) -> u64 {
+        let all = self.sealed.iter().chain(&*self.tail);
+        let later = all.skip(self.segment_of(from).unwrap_or(0)).map(|placed| {
+            let directory = placed.segment.directory();
+            let before = directory.lower_bound(from).checked_sub(1);
+            (directory.data_bytes() - before.map_or(0, |at| directory.span(at).end)) as u64
+        });
+        later.sum()
+    }
+
     /// Like [`View::scan`], but returns metadata without reading any record.
     pub fn scan_infos(&self, from: Rev) -> impl Iterator<Item = RecordInfo> + '_ {
         let first = self.segment_of(from).unwrap_or(0);

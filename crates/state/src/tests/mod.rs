@@ -3,6 +3,7 @@
 
 mod golden;
 mod history;
+mod index_file;
 mod rules;
 mod snapshots;
 mod twin;
