@@ -10,7 +10,7 @@
 
 use crate::Mvcc;
 use crate::hash::CompactionHashes;
-use crate::index::{Entry, Tree};
+use crate::index::{Entry, Paths, Tree};
 use crate::record::{self, Numbers, Parts};
 use tenet_base::disk::Scratch;
 use tenet_base::{Index, LeaseId, Revision, Term};
@@ -25,6 +25,7 @@ pub struct ImportError(String);
 #[derive(Debug, Default)]
 pub struct Import {
     tree: Tree,
+    paths: Paths,
     store: Store,
     last: Rev,
     /// Keeps values until the first flush; `None` leaves them in memory.
@@ -59,6 +60,12 @@ impl Import {
         }
     }
 
+    /// Loads what the next entries, which have these values, need of the index. It takes up to
+    /// [`crate::PREFETCH_KEYS_MAX`], and changes no result.
+    pub fn prefetch<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
+        self.paths = self.tree.prefetch(values.filter_map(record::key));
+    }
+
     /// Adds an entry of the bucket.
     ///
     /// # Errors
@@ -82,7 +89,10 @@ impl Import {
         let parts = record::parse(value)
             .ok_or_else(|| wrong("its value is not a key-value in the form that etcd writes"))?;
         let judge = |head: Option<&Entry>| judge(&parts, rev, tombstone, head);
-        self.tree.set_judged(parts.key, judge).map_err(wrong)?;
+        let guess = self.paths.take(parts.key);
+        self.tree
+            .set_judged(parts.key, guess, judge)
+            .map_err(wrong)?;
         self.store
             .append(rev, tombstone, |out| out.extend_from_slice(value));
         if let Some(scratch) = &mut self.scratch

@@ -141,9 +141,23 @@ impl Iterator for IndexWriter {
 /// Appends an index entry. `written` is the previous key, and then this one.
 fn put_entry(payload: &mut Vec<u8>, written: &mut Vec<u8>, key: KeyRef<'_>, entry: &Entry) {
     let shared = key.common_with(written);
+    put_key(payload, key, shared);
+    put_numbers(payload, entry);
+    written.truncate(shared);
+    key.copy_part(shared..key.len(), written);
+}
+
+/// Appends the key of an entry, of which so many bytes are `shared` with the previous one.
+#[inline]
+pub(crate) fn put_key(payload: &mut Vec<u8>, key: KeyRef<'_>, shared: usize) {
     varint::put(payload, shared as u64);
     varint::put(payload, (key.len() - shared) as u64);
     key.copy_part(shared..key.len(), payload);
+}
+
+/// Appends what follows the key of an entry.
+#[inline]
+pub(crate) fn put_numbers(payload: &mut Vec<u8>, entry: &Entry) {
     varint::put(payload, entry.main as u64);
     varint::put(
         payload,
@@ -153,6 +167,4 @@ fn put_entry(payload: &mut Vec<u8>, written: &mut Vec<u8>, key: KeyRef<'_>, entr
         varint::put(payload, (entry.main - entry.create) as u64);
         varint::put(payload, entry.version as u64);
     }
-    written.truncate(shared);
-    key.copy_part(shared..key.len(), written);
 }

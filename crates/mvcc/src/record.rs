@@ -59,6 +59,7 @@ pub(crate) struct Parts<'a> {
 }
 
 /// Parses a record; `None` if it is not canonical.
+#[inline]
 pub(crate) fn parse(record: &[u8]) -> Option<Parts<'_>> {
     let mut rest = record;
     let parts = Parts {
@@ -81,7 +82,14 @@ pub(crate) fn parse(record: &[u8]) -> Option<Parts<'_>> {
     })
 }
 
+/// The key of a record, whose other fields are not checked.
+#[inline]
+pub(crate) fn key(mut record: &[u8]) -> Option<&[u8]> {
+    take_bytes(&mut record, KEY)
+}
+
 /// Takes a field that is omitted when empty; `None` if it is malformed.
+#[inline(always)]
 fn take_bytes<'a>(rest: &mut &'a [u8], tag: u8) -> Option<&'a [u8]> {
     let Some(after) = rest.strip_prefix(&[tag]) else {
         return Some(&[]);
@@ -93,6 +101,7 @@ fn take_bytes<'a>(rest: &mut &'a [u8], tag: u8) -> Option<&'a [u8]> {
     Some(bytes)
 }
 
+#[inline(always)]
 fn take_number(rest: &mut &[u8], tag: u8) -> Option<i64> {
     let Some(after) = rest.strip_prefix(&[tag]) else {
         return Some(0);

@@ -23,17 +23,13 @@ pub(crate) struct Builder {
 
 impl Builder {
     /// Adds the next entry. `same` says whether the one before has the same key.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push(&mut self, key: &[u8], same: bool, entry: Entry) {
         let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
             || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
         let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
         if !self.entries.is_empty() && ((full && !same) || overfull) {
-            let last = KeyRef::of(&self.key_bytes[self.key_starts[self.key_starts.len() - 1]..]);
-            let sep = Sep::between(last, KeyRef::of(key), entry.rev());
-            self.end_leaf();
-            self.sep = Some(sep);
-            self.continues = same;
+            self.begin_leaf(key, same, entry.rev());
         }
         if !same || self.key_starts.is_empty() {
             self.key_starts.push(self.key_bytes.len());
@@ -43,6 +39,19 @@ impl Builder {
             key: (self.key_starts.len() - 1) as u16,
             ..entry
         });
+    }
+
+    /// The key of the entry that was added last, which must exist.
+    #[inline]
+    pub(crate) fn last_key(&self) -> &[u8] {
+        &self.key_bytes[self.key_starts[self.key_starts.len() - 1]..]
+    }
+
+    /// Ends the current leaf before this entry.
+    fn begin_leaf(&mut self, key: &[u8], same: bool, rev: Rev) {
+        let sep = Sep::between(KeyRef::of(self.last_key()), KeyRef::of(key), rev);
+        self.end_leaf();
+        (self.sep, self.continues) = (Some(sep), same);
     }
 
     fn end_leaf(&mut self) {

@@ -398,19 +398,16 @@ impl Tree {
         (change, path)
     }
 
-    /// Writes an entry of `key` that the caller has validated, above all revisions in the tree.
-    pub(crate) fn set(&mut self, key: &[u8], rev: Rev, entry: Entry) {
-        self.write(key, rev, None, |_| entry);
-    }
-
-    /// Like [`Tree::set`], with the entry that `judge` makes of the newest one of `key`, tombstones included.
-    /// It searches once, and adds a usual put or deletion in place.
+    /// Writes the entry that `judge` makes of the newest one of `key`, tombstones included. It must be above all
+    /// revisions in the tree.
+    /// It searches once, unless `guess` is right, and adds a usual put or deletion in place.
     pub(crate) fn set_judged<E>(
         &mut self,
         key: &[u8],
+        guess: Option<Path>,
         judge: impl FnOnce(Option<&Entry>) -> Result<Entry, E>,
     ) -> Result<(), E> {
-        let (path, head) = match Path::to(&self.root, key) {
+        let (path, head) = match self.locate(key, guess) {
             Some(at) => (Some(at.path), at.leaf.head(at.path.place(), key, Rev::MAX)),
             None => (None, self.find(key, i64::MAX)),
         };

@@ -67,11 +67,13 @@ impl Twin {
         };
         if rev.main % 5 == 0 {
             // A compaction that is under way may have left a tombstone that the model lacks.
-            let judged = self.tree.set_judged(key, |found| match found.map(plain) {
-                found if found == newest => Ok(entry),
-                Some(left) if newest.is_none() && left.tombstone => Ok(entry),
-                found => Err(found),
-            });
+            let judged = self
+                .tree
+                .set_judged(key, guess, |found| match found.map(plain) {
+                    found if found == newest => Ok(entry),
+                    Some(left) if newest.is_none() && left.tombstone => Ok(entry),
+                    found => Err(found),
+                });
             assert_eq!(judged, Ok(()));
         } else {
             let change = match delete {
@@ -314,7 +316,7 @@ fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
         let mut tree = Tree::default();
         for main in 2..=last {
             let rev = Rev::new(main, 0);
-            tree.set(b"key", rev, Entry::new(rev, 2, main - 1, false));
+            tree.write(b"key", rev, None, |_| Entry::new(rev, 2, main - 1, false));
         }
         let earlier = tree.share();
         tree.put(b"key", Rev::new(4, 0), None);

@@ -1,13 +1,17 @@
-//! Decodes the chunks of an index file. Each is decoded without the others, so any core can do it.
+//! Decodes the chunks of an index file. Each needs only the first entry of the next, so any core can do it.
 
 use super::damaged;
+use super::entries::{EntryReader, first, is_possible};
+use super::merge::Merge;
 use super::named::{Names, Numbering};
-use crate::index::{Builder, Built, Entry};
+use super::run::Run;
+use crate::index::{Built, Entry};
 use crate::index_file::{KIND_END, KIND_ENTRIES, KIND_HEAD};
-use std::cmp::Ordering;
 use tenet_base::disk::FilePath;
 use tenet_store::chunk::Chunk;
-use tenet_store::{ReadError, Rev, varint};
+use tenet_store::{ReadError, Rev};
+
+const UNDECODABLE: &str = "an entry cannot be decoded";
 
 /// The state that the file shows.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +20,7 @@ pub(super) struct Head {
     pub(super) compacted: i64,
 }
 
-/// What a chunk behind the head holds.
+/// What a chunk adds to the index.
 pub(super) enum Body {
     Entries(Built, Names),
     End { entries: u64 },
@@ -43,20 +47,35 @@ pub(super) fn head(path: &FilePath, chunk: &Chunk) -> Result<Head, ReadError> {
     })
 }
 
-/// Decodes any other chunk.
+/// Decodes a chunk, and adds the entries of the `runs` that belong between its first one and the first of the
+/// payload `next`. Those below all entries of the file come with the head.
 pub(super) fn body(
     path: &FilePath,
     chunk: &Chunk,
-    numbering: Numbering<'_>,
+    next: &[u8],
+    (numbering, runs): (Numbering<'_>, &[Run]),
 ) -> Result<Body, ReadError> {
     whole(path, chunk, |cursor| match chunk.kind {
-        KIND_ENTRIES => entries(cursor, numbering),
-        KIND_END => {
+        KIND_HEAD => {
+            cursor.rest = &[];
+            entries(cursor, first(next), numbering, runs)
+        }
+        KIND_ENTRIES => entries(cursor, first(next), numbering, runs),
+        _ => {
             let entries = cursor.fixed().ok_or("the end is too short")?;
             Ok(Body::End { entries })
         }
-        kind => Err(misplaced(kind)),
     })
+}
+
+/// Rejects a chunk behind the head that [`body`] cannot take, or whose first entry the one before cannot use.
+pub(super) fn check_beginning(path: &FilePath, chunk: &Chunk) -> Result<(), ReadError> {
+    let reason = match chunk.kind {
+        KIND_ENTRIES if first(&chunk.payload).is_none() => UNDECODABLE.to_owned(),
+        KIND_ENTRIES | KIND_END => return Ok(()),
+        kind => misplaced(kind),
+    };
+    Err(damaged(path, chunk.offset, reason))
 }
 
 pub(super) fn misplaced(kind: u8) -> String {
@@ -82,22 +101,28 @@ fn whole<T>(
     read.map_err(|reason| damaged(path, cursor.offset(), reason))
 }
 
-#[inline]
-fn entries(cursor: &mut Cursor<'_>, numbering: Numbering<'_>) -> Result<Body, String> {
-    let (mut builder, mut names) = (Builder::default(), Names::default());
-    let (mut key, mut last_rev) = (Vec::new(), Rev::MAX);
-    while !cursor.rest.is_empty() {
-        let taken = take_key(cursor, &mut key).zip(take_entry(cursor, &key));
-        let (order, entry) = taken.ok_or("an entry cannot be decoded")?;
-        let rev = entry.rev();
-        if order.then_with(|| rev.cmp(&last_rev)).is_ge() {
+fn entries(
+    cursor: &mut Cursor<'_>,
+    next: Option<(&[u8], Entry)>,
+    numbering: Numbering<'_>,
+    runs: &[Run],
+) -> Result<Body, String> {
+    let mut merge = Merge::new(runs, first(cursor.rest).map(|(key, _)| key));
+    let (mut reader, mut names) = (EntryReader::new(cursor.rest), Names::default());
+    let mut last_rev = Rev::MAX;
+    while !reader.rest.is_empty() {
+        let step = reader.read();
+        let step = step.filter(|step| is_possible(reader.key(), &step.entry));
+        let step = step.ok_or(UNDECODABLE)?;
+        let rev = step.entry.rev();
+        if step.order.then_with(|| rev.cmp(&last_rev)).is_ge() {
             return Err(unordered(rev));
         }
-        names.push(numbering, rev, entry.tombstone)?;
-        builder.push(&key, order.is_eq(), entry);
-        last_rev = rev;
+        names.push(numbering, rev, step.entry.tombstone)?;
+        merge.push(reader.key(), step)?;
+        (last_rev, cursor.rest) = (rev, reader.rest);
     }
-    Ok(Body::Entries(builder.finish(), names))
+    Ok(Body::Entries(merge.finish(next)?, names))
 }
 
 /// A position in a chunk, for reading and for errors.
@@ -118,53 +143,8 @@ impl<'a> Cursor<'a> {
         self.end - self.rest.len() as u64
     }
 
-    #[inline(always)]
-    fn number(&mut self) -> Option<u64> {
-        varint::take(&mut self.rest)
-    }
-
     fn fixed(&mut self) -> Option<u64> {
-        let bytes = self.bytes(8)?;
+        let bytes = self.rest.split_off(..8)?;
         Some(u64::from_le_bytes(bytes.try_into().ok()?))
     }
-
-    fn bytes(&mut self, len: u64) -> Option<&'a [u8]> {
-        let (bytes, rest) = self.rest.split_at_checked(usize::try_from(len).ok()?)?;
-        self.rest = rest;
-        Some(bytes)
-    }
-}
-
-/// Replaces the previous key by the next one. Returns the order of the previous to the next.
-#[inline]
-fn take_key(cursor: &mut Cursor<'_>, key: &mut Vec<u8>) -> Option<Ordering> {
-    let shared = usize::try_from(cursor.number()?).ok();
-    let shared = shared.filter(|shared| *shared <= key.len())?;
-    let rest = cursor.number()?;
-    let rest = cursor.bytes(rest)?;
-    // Within a chunk the first byte decides.
-    let order = key[shared..].iter().cmp(rest);
-    key.truncate(shared);
-    key.extend_from_slice(rest);
-    Some(order)
-}
-
-/// Decodes what follows the key of an entry.
-#[inline]
-fn take_entry(cursor: &mut Cursor<'_>, key: &[u8]) -> Option<Entry> {
-    let main = i64::try_from(cursor.number()?).ok()?;
-    let sub = cursor.number()?;
-    let tombstone = sub & 1 != 0;
-    let (age, version) = if tombstone {
-        (main, 0)
-    } else {
-        let age = i64::try_from(cursor.number()?).ok()?;
-        (age, i64::try_from(cursor.number()?).ok()?)
-    };
-    let create = main.checked_sub(age)?;
-    // The marker that a restore with a raised revision leaves has neither.
-    let is_mark = key.is_empty() && create == 0 && version == 0;
-    let sane = main > 1 && (tombstone || is_mark || (create > 1 && version > 0));
-    let rev = Rev::new(main, u32::try_from(sub >> 1).ok()?);
-    sane.then_some(Entry::new(rev, create, version, tombstone))
 }

@@ -3,8 +3,10 @@
 use super::damaged;
 use super::decode::{self, Body, Head, misplaced, unordered};
 use super::named::{Named, Numbering};
+use super::run::Run;
 use crate::index::{Built, Tree};
-use crate::index_file::{KIND_END, MAGIC};
+use crate::index_file::{KIND_END, KIND_ENTRIES, MAGIC};
+use bytes::Bytes;
 use tenet_base::cores::map_in_order;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_store::chunk::{Chunk, ChunkReader};
@@ -15,37 +17,64 @@ const READ_BYTES: usize = 1024 * 1024;
 /// Reads that the medium works on while an earlier one is decoded.
 const READS_AHEAD: u64 = 8;
 
-/// Reads the index of a store with so many `records`. Also returns the records that it names.
-pub(super) fn read(
-    disk: &dyn DiskView,
-    path: &FilePath,
-    view: &View,
-    records: u64,
-) -> Result<(Head, Tree, RecordSet), ReadError> {
-    let mut chunks = Chunks::new(disk, path);
-    let head = decode::head(path, &chunks.expected()?)?;
-    let numbering = Numbering::new(view, head.revision, records);
-    let (mut all, mut named) = (Built::default(), Named::new(numbering));
-    let work = |chunk: Result<Chunk, ReadError>| {
-        chunk.and_then(|chunk| Ok((chunk.offset, decode::body(path, &chunk, numbering)?)))
-    };
-    map_in_order(disk.cores(), chunks.up_to_end(), work, |decoded| {
-        let (offset, body) = decoded?;
-        let joined = match body {
-            Body::Entries(built, names) => {
-                let appended = all.append(built).map_err(unordered);
-                appended.and_then(|()| named.add(&names))
-            }
-            Body::End { entries } if entries == named.entries() => named.check(),
-            Body::End { entries } => Err(format!(
-                "the end says {entries} entries, but there are {}",
-                named.entries()
-            )),
+/// An index file whose head was read.
+pub(super) struct IndexFile<'a> {
+    pub(super) head: Head,
+    first: Chunk,
+    chunks: Chunks<'a>,
+}
+
+impl<'a> IndexFile<'a> {
+    pub(super) fn open(disk: &'a dyn DiskView, path: &'a FilePath) -> Result<Self, ReadError> {
+        let mut chunks = Chunks::new(disk, path);
+        let first = chunks.expected()?;
+        let head = decode::head(path, &first)?;
+        Ok(IndexFile {
+            head,
+            first,
+            chunks,
+        })
+    }
+
+    /// Builds the index of a store with so many `records`, from the file and the `runs` of those behind it. Also
+    /// returns the records that this index names.
+    pub(super) fn merge(
+        self,
+        runs: &[Run],
+        view: &View,
+        records: u64,
+    ) -> Result<(Tree, RecordSet), ReadError> {
+        let mut chunks = self.chunks;
+        let (disk, path) = (chunks.disk, chunks.path);
+        let numbering = Numbering::new(view, self.head.revision, records);
+        let (mut all, mut named) = (Built::default(), Named::new(numbering));
+        let work = |read: Result<(Chunk, Bytes), ReadError>| {
+            let (chunk, next) = read?;
+            decode::body(path, &chunk, &next, (numbering, runs)).map(|body| (chunk.offset, body))
         };
-        joined.map_err(|reason| damaged(path, offset, reason))
-    })?;
-    chunks.finish()?;
-    Ok((head, all.into_tree(), named.into_records()))
+        map_in_order(
+            disk.cores(),
+            chunks.up_to_end(self.first),
+            work,
+            |decoded| {
+                let (offset, body) = decoded?;
+                let joined = match body {
+                    Body::Entries(built, names) => {
+                        let appended = all.append(built).map_err(unordered);
+                        appended.and_then(|()| named.add(&names))
+                    }
+                    Body::End { entries } if entries == named.entries() => named.check(),
+                    Body::End { entries } => Err(format!(
+                        "the end says {entries} entries, but there are {}",
+                        named.entries()
+                    )),
+                };
+                joined.map_err(|reason| damaged(path, offset, reason))
+            },
+        )?;
+        chunks.finish()?;
+        Ok((all.into_tree(), named.into_records()))
+    }
 }
 
 /// The chunks of the file.
@@ -68,14 +97,37 @@ impl<'a> Chunks<'a> {
         }
     }
 
-    /// The next chunks. The last item is the end, or an error.
-    fn up_to_end(&mut self) -> impl Iterator<Item = Result<Chunk, ReadError>> {
-        let mut has_more = true;
+    /// `first` and the next chunks, each with the entries of the one behind it. The last item is the end, or an
+    /// error.
+    fn up_to_end(
+        &mut self,
+        first: Chunk,
+    ) -> impl Iterator<Item = Result<(Chunk, Bytes), ReadError>> {
+        let mut waiting = Some(first);
         std::iter::from_fn(move || {
-            let chunk = has_more.then(|| self.expected())?;
-            has_more = chunk.as_ref().is_ok_and(|chunk| chunk.kind != KIND_END);
-            Some(chunk)
+            let chunk = waiting.take()?;
+            if chunk.kind != KIND_END {
+                match self.entries_or_end() {
+                    Ok(next) => waiting = Some(next),
+                    Err(error) => return Some(Err(error)),
+                }
+            }
+            let next = waiting.as_ref().filter(|next| next.kind == KIND_ENTRIES);
+            Some(Ok((
+                chunk,
+                next.map_or_else(Bytes::new, |next| next.payload.clone()),
+            )))
         })
+    }
+
+    /// The next chunk with at least one entry, or the end.
+    fn entries_or_end(&mut self) -> Result<Chunk, ReadError> {
+        loop {
+            let chunk = self.expected()?;
+            if chunk.kind != KIND_ENTRIES || !chunk.payload.is_empty() {
+                return decode::check_beginning(self.path, &chunk).map(|()| chunk);
+            }
+        }
     }
 
     /// The next chunk, which must be there.

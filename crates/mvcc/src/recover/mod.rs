@@ -1,5 +1,5 @@
 //! Recovers the index from its file (see [`crate::index_file`] for the format) and from the records
-//! after it.
+//! after it. These are sorted first, and merged with the file while it is decoded: each leaf is built once.
 //!
 //! Checked are the checksums and numbering of chunks, the order of entries, that the store has a
 //! record for each, and that every record after the index follows from the previous state of its
@@ -8,14 +8,18 @@
 
 mod behind;
 mod decode;
+mod entries;
 mod file;
+mod merge;
 mod named;
+mod run;
 
 use crate::Mvcc;
 use behind::Behind;
+use file::IndexFile;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::incidents::{Incident, planted};
-use tenet_store::{Opened, ReadError};
+use tenet_store::{Opened, ReadError, Rev};
 
 impl Mvcc {
     /// Recovers the store at its cut and publishes it.
@@ -31,8 +35,16 @@ impl Mvcc {
         } = opened;
         let view = store.view();
         let records = manifest.segments.iter().map(|file| file.records).sum();
-        let (head, mut tree, mut live) = file::read(disk, &path, &view, records)?;
-        let cut = manifest.cut;
+        let file = IndexFile::open(disk, &path)?;
+        let (head, cut) = (file.head, manifest.cut);
+        let behind = Behind {
+            view: &view,
+            path: &path,
+            index_revision: head.revision,
+            cut_revision: cut.revision.get(),
+        };
+        let (runs, behind_index) = behind.runs(disk.cores())?;
+        let (tree, live) = file.merge(&runs, &view, records)?;
         let compacted = cut.compacted.map_or(-1, |at| at.get());
         if head.revision != manifest.index.revision.get()
             || head.revision > cut.revision.get()
@@ -45,23 +57,13 @@ impl Mvcc {
             );
             return Err(damaged(&path, 0, reason));
         }
-        let behind = Behind {
-            view: &view,
-            path: &path,
-            index_revision: head.revision,
-            cut_revision: cut.revision.get(),
-        };
-        let (mut behind_index, mut newest_put) = (0, head.revision);
-        behind.add_to(&mut tree, disk.cores(), |change| {
-            live.insert(change.place);
-            behind_index += 1;
-            if !change.tombstone {
-                newest_put = change.rev.main;
-            }
-        })?;
         store.recovered(&live, behind_index);
         let revision = match planted(Incident::RevisionOfKeys) {
-            true => newest_put,
+            true => {
+                let later = view.scan_infos(Rev::new(head.revision + 1, 0));
+                let newest_put = later.filter(|info| !info.tombstone).last();
+                newest_put.map_or(head.revision, |info| info.rev.main)
+            }
             false => cut.revision.get(),
         };
         let mut mvcc = Mvcc::from_parts(tree, store, revision, compacted);

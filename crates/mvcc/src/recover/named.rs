@@ -161,8 +161,12 @@ impl<'a> Named<'a> {
 
     /// Compares all that was added with the records.
     pub(super) fn check(&mut self) -> Result<(), String> {
-        let (numbering, mut wrong) = (self.numbering, None);
+        let (numbering, mut wrong, mut behind) = (self.numbering, None, 0);
         self.found = numbering.view.select(|rev, tombstone, place| {
+            if rev.main > numbering.newest {
+                behind += 1;
+                return true;
+            }
             let [is_named, as_tombstone] = match numbering.number_of(rev) {
                 Some(at) => [
                     self.marked.contains(at),
@@ -182,7 +186,7 @@ impl<'a> Named<'a> {
             return Err(mismatch(rev));
         }
         // No two entries name the same record, so the count tells whether each has one.
-        if self.found.len() as u64 == self.entries {
+        if self.found.len() as u64 == self.entries + behind {
             return Ok(());
         }
         let marked = (0..numbering.marks).filter(|number| self.marked.contains(*number));
@@ -191,7 +195,7 @@ impl<'a> Named<'a> {
         Err(lacking(left.expect("entries without a mark were searched")))
     }
 
-    /// The records, after [`Named::check`].
+    /// The records, and all that are newer than the index, after [`Named::check`].
     pub(super) fn into_records(self) -> RecordSet {
         self.found
     }

@@ -9,7 +9,7 @@ use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, LeaseId, Rng, Term};
-use tenet_mvcc::Mvcc;
+use tenet_mvcc::{Mvcc, RangeResult};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_store::ReadError;
 use tenet_store::chunk::{Chunk, ChunkReader, ChunkWriter};
@@ -285,20 +285,7 @@ fn the_history_of_a_key_goes_on_in_the_next_chunk() {
     let mut chunks = payloads(&mut disk);
     spread_entries(&mut chunks);
     let recovered = recover_with(&disk, &framed(&chunks)).expect("intact");
-    let [left, right] = [mvcc, recovered].map(|mut mvcc| {
-        put(&mut mvcc, "a/one");
-        put(&mut mvcc, "b");
-        mvcc.publish(Index(11), Term(2));
-        let view = mvcc.views().load();
-        Vec::from_iter((4..=9).map(|revision| {
-            let all = view.range(&RangeRequest {
-                revision,
-                ..everything()
-            });
-            all.expect("not compacted")
-        }))
-    });
-    assert_eq!(left, right);
+    assert_eq!(history_after_puts(mvcc), history_after_puts(recovered));
 }
 
 #[test]
@@ -318,7 +305,7 @@ fn chunks_that_contradict_each_other_are_refused() {
     assert_eq!(why, "entry 5.0 does not match its record");
 }
 
-/// Pieces of them end by count and by bytes, both within one transaction.
+/// Their runs end within one transaction.
 #[test]
 fn records_behind_the_index_come_back_whatever_their_lengths() {
     let mut mvcc = store();
@@ -358,6 +345,110 @@ fn an_index_that_another_history_wrote_is_refused() {
         error.to_string().contains("record 9.0 is version 3"),
         "{error}"
     );
+}
+
+/// Keys below, between, above and at those of [`store`].
+const LATER_KEYS: [&str; 8] = ["0", "a", "a/one", "a/one/", "a/two", "b", "c", "d"];
+
+/// With a chunk for each entry, the history of a later record is always in another part than its own.
+#[test]
+fn later_records_come_back_wherever_the_chunks_end() {
+    for seed in 0..200 {
+        let (mut mvcc, mut rng) = (store(), SplitMix64::new(seed));
+        let mut disk = flushed(&mut mvcc);
+        for _ in 0..seed {
+            let key = LATER_KEYS[rng.below(1 + seed % 8) as usize ^ (seed / 8 % 8) as usize];
+            match rng.below(3) {
+                0 => delete(&mut mvcc, key),
+                _ => put(&mut mvcc, key),
+            }
+        }
+        mvcc.publish(Index(10), Term(2));
+        flush(&mut mvcc, &mut disk, false, |_| {});
+        let expected = history_after_puts(mvcc);
+        for chunks in joined_and_spread(&mut disk) {
+            let recovered = recover_with(&disk, &framed(&chunks)).expect("intact");
+            assert_eq!(history_after_puts(recovered), expected, "seed {seed}");
+        }
+    }
+}
+
+fn delete(mvcc: &mut Mvcc, key: &'static str) {
+    let mut txn = mvcc.begin();
+    txn.delete(&key.into());
+    txn.end();
+}
+
+fn joined_and_spread(disk: &mut MemoryDisk) -> [Vec<(u8, Vec<u8>)>; 2] {
+    let mut both = [payloads(disk), payloads(disk)];
+    spread_entries(&mut both[1]);
+    both
+}
+
+/// Puts each key again, and reads all revisions that [`store`] has not compacted.
+fn history_after_puts(mut mvcc: Mvcc) -> Vec<RangeResult> {
+    for key in LATER_KEYS {
+        put(&mut mvcc, key);
+    }
+    mvcc.publish(Index(11), Term(2));
+    let view = mvcc.views().load();
+    let at = |revision| {
+        view.range(&RangeRequest {
+            revision,
+            ..everything()
+        })
+    };
+    Vec::from_iter((4..=view.revision().0).map(|revision| at(revision).expect("not compacted")))
+}
+
+#[test]
+fn a_later_record_that_does_not_follow_is_refused_wherever_the_chunks_end() {
+    type Write = fn(&mut Mvcc, &'static str);
+    // The index has this key in place of "c", or another version of it.
+    let cases: [(Write, &str, &[u8; 5], &str); 4] = [
+        (
+            put,
+            "c",
+            b"c\x06\x00\x00\x02",
+            "index before it says 3 and 6",
+        ),
+        (
+            put,
+            "c",
+            b"d\x06\x00\x00\x01",
+            "index before it says 1 and 8",
+        ),
+        (
+            put,
+            "d",
+            b"d\x06\x00\x00\x01",
+            "index before it says 2 and 6",
+        ),
+        (
+            delete,
+            "c",
+            b"d\x06\x00\x00\x01",
+            "a key that does not exist",
+        ),
+    ];
+    for (write, key, forged, why) in cases {
+        let mut mvcc = store();
+        let mut disk = flushed(&mut mvcc);
+        write(&mut mvcc, key);
+        mvcc.publish(Index(10), Term(2));
+        flush(&mut mvcc, &mut disk, false, |_| {});
+        for mut chunks in joined_and_spread(&mut disk) {
+            let last = chunks.len() - 2;
+            *chunks[last].1.last_chunk_mut().expect("an entry") = *forged;
+            let error = recover_with(&disk, &framed(&chunks))
+                .expect_err(why)
+                .to_string();
+            assert!(
+                error.contains("record 8.0") && error.contains(why),
+                "{error}"
+            );
+        }
+    }
 }
 
 /// Has enough keys for several levels of nodes, several files, and an index of many chunks.
@@ -415,7 +506,7 @@ fn a_large_store_comes_back_from_index_and_records() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 2_000,
+        cases: 4_000,
         failure_persistence: None,
         ..ProptestConfig::default()
     })]
@@ -424,13 +515,22 @@ proptest! {
     /// a panic.
     #[test]
     fn no_payload_makes_it_panic(
-        chunk in 0..3usize,
+        chunk in any::<prop::sample::Index>(),
+        spread in 0..2usize,
+        later in prop::sample::subsequence(&LATER_KEYS[..], 0..4),
         edits in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
         cut in proptest::option::of(any::<prop::sample::Index>()),
     ) {
-        let mut disk = flushed(&mut store());
-        let mut chunks = payloads(&mut disk);
-        let payload = &mut chunks[chunk].1;
+        let mut mvcc = store();
+        let mut disk = flushed(&mut mvcc);
+        for key in later {
+            put(&mut mvcc, key);
+        }
+        mvcc.publish(Index(10), Term(2));
+        flush(&mut mvcc, &mut disk, false, |_| {});
+        let mut chunks = joined_and_spread(&mut disk)[spread].clone();
+        chunks.retain(|(_, payload)| !payload.is_empty());
+        let payload = &mut chunk.get_mut(&mut chunks).1;
         for (at, byte) in edits {
             let at = at.index(payload.len());
             payload[at] = byte;

@@ -1,0 +1,98 @@
+//! Reads entries in the encoding of [`crate::index_file`], from bytes that may be damaged.
+
+use crate::index::Entry;
+use std::cmp::Ordering;
+use tenet_store::{Rev, varint};
+
+/// A position among encoded entries. It must begin at one whose key shares no bytes.
+pub(super) struct EntryReader<'a> {
+    /// The bytes that are not read yet.
+    pub(super) rest: &'a [u8],
+    key: Vec<u8>,
+}
+
+/// An entry, and how its key relates to the one before.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    pub(super) entry: Entry,
+    /// At least so many bytes are the same in both.
+    pub(super) shared: usize,
+    /// The order of the key before to this one.
+    pub(super) order: Ordering,
+}
+
+impl<'a> EntryReader<'a> {
+    pub(super) fn new(rest: &'a [u8]) -> Self {
+        let key = Vec::new();
+        EntryReader { rest, key }
+    }
+
+    /// The key of the entry that was read last.
+    #[inline(always)]
+    pub(super) fn key(&self) -> &[u8] {
+        &self.key
+    }
+
+    /// `None` at the end, or if the bytes are no entry.
+    #[inline(always)]
+    pub(super) fn read(&mut self) -> Option<Step> {
+        let mut bytes = self.rest;
+        let (shared, rest) = take_key(&mut bytes)?;
+        // Usually the first byte decides.
+        let order = self.key.get(shared..)?.iter().cmp(rest);
+        let entry = take_entry(&mut bytes)?;
+        self.key.truncate(shared);
+        match rest {
+            // Common among numbered keys, and much faster than a call.
+            [byte] => self.key.push(*byte),
+            _ => self.key.extend_from_slice(rest),
+        }
+        self.rest = bytes;
+        Some(Step {
+            entry,
+            shared,
+            order,
+        })
+    }
+}
+
+/// The entry at the beginning of `bytes`, if there is one whose key shares no bytes.
+#[inline]
+pub(super) fn first(mut bytes: &[u8]) -> Option<(&[u8], Entry)> {
+    let (_, key) = take_key(&mut bytes).filter(|(shared, _)| *shared == 0)?;
+    Some((key, take_entry(&mut bytes)?))
+}
+
+/// The number of shared bytes, and the rest.
+#[inline(always)]
+pub(super) fn take_key<'a>(bytes: &mut &'a [u8]) -> Option<(usize, &'a [u8])> {
+    let shared = usize::try_from(varint::take(bytes)?).ok()?;
+    let len = usize::try_from(varint::take(bytes)?).ok()?;
+    Some((shared, bytes.split_off(..len)?))
+}
+
+/// Decodes what follows the key of an entry.
+#[inline(always)]
+fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
+    let main = varint::take(bytes)? as i64;
+    let sub = varint::take(bytes)?;
+    let rev = Rev::new(main, u32::try_from(sub >> 1).ok()?);
+    if sub & 1 != 0 {
+        return Some(Entry::new(rev, 0, 0, true));
+    }
+    let create = main.wrapping_sub(varint::take(bytes)? as i64);
+    Some(Entry::new(rev, create, varint::take(bytes)? as i64, false))
+}
+
+/// Whether some history has such an entry.
+#[inline(always)]
+pub(super) fn is_possible(key: &[u8], entry: &Entry) -> bool {
+    let is_put = (2..=entry.main).contains(&entry.create) && entry.version > 0;
+    is_put || (entry.main > 1 && (entry.tombstone || is_mark(key, entry)))
+}
+
+/// Whether it is the marker that a restore with a raised revision leaves.
+#[inline(always)]
+pub(super) fn is_mark(key: &[u8], entry: &Entry) -> bool {
+    key.is_empty() && *entry == Entry::new(entry.rev(), 0, 0, false)
+}
