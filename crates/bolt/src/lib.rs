@@ -19,5 +19,5 @@ mod write;
 
 pub use error::{BoltError, WriteError};
 pub use format::PAGE_BYTES;
-pub use read::{Bucket, Content, Db, Entry, Source, SourceError, Walk};
+pub use read::{Bucket, Content, Db, Entry, ReadAhead, Source, SourceError, Walk};
 pub use write::{Plan, Planner, Writer};

@@ -4,20 +4,17 @@
 //! The file has the changes in the order of their revisions, so a reader sees all of them to know
 //! the state of one key. It is read once from start to end, and only what was asked for is kept.
 
-use std::sync::Mutex;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use bytes::Bytes;
-use tenet_bolt::{BoltError, Bucket, Content, Db, Entry, Source, SourceError};
+use tenet_bolt::{BoltError, Bucket, Content, Db, Entry, ReadAhead};
 use tenet_cli::print::quote;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;
 
 use crate::snapshot_file::SnapshotFile;
 
-/// The most bytes that are read at once: they stay in the cache of the processor.
-const CHUNK_BYTES_MAX: usize = 128 * 1024;
 /// Changes that one thread hands to the other at once.
 const BATCH_CHANGES: usize = 1024;
 /// The most batches that wait.
@@ -26,7 +23,7 @@ const BATCHES_MAX: usize = 32;
 /// An open file.
 #[derive(Debug)]
 pub(crate) struct Contents {
-    db: Db<ReadAhead>,
+    db: Db<ReadAhead<SnapshotFile>>,
     path: String,
 }
 
@@ -255,60 +252,6 @@ pub(crate) fn revision_of(name: &[u8]) -> Option<(i64, bool)> {
         _ => return None,
     };
     Some((i64::from_be_bytes(*name.first_chunk()?), deleted))
-}
-
-/// Reads ahead while the pages are in order, each time twice as far. In the database of an etcd that
-/// has run for long, many are not.
-#[derive(Debug)]
-struct ReadAhead {
-    file: SnapshotFile,
-    chunk: Mutex<Chunk>,
-}
-
-#[derive(Debug, Default)]
-struct Chunk {
-    offset: u64,
-    bytes: Bytes,
-}
-
-impl Chunk {
-    fn part(&self, offset: u64, len: usize) -> Option<Bytes> {
-        let start = usize::try_from(offset.checked_sub(self.offset)?).ok()?;
-        let end = start.checked_add(len)?;
-        (end <= self.bytes.len()).then(|| self.bytes.slice(start..end))
-    }
-}
-
-impl ReadAhead {
-    fn new(file: SnapshotFile) -> ReadAhead {
-        ReadAhead {
-            file,
-            chunk: Mutex::default(),
-        }
-    }
-}
-
-impl Source for ReadAhead {
-    fn len_bytes(&self) -> u64 {
-        self.file.len_bytes()
-    }
-
-    fn read_at(&self, offset: u64, len: usize) -> Result<Bytes, SourceError> {
-        let mut chunk = self.chunk.lock().expect("nobody panics here");
-        if let Some(found) = chunk.part(offset, len) {
-            return Ok(found);
-        }
-        let goes_on = offset == chunk.offset + chunk.bytes.len() as u64;
-        let ahead = match goes_on {
-            true => (2 * chunk.bytes.len()).min(CHUNK_BYTES_MAX),
-            false => 0,
-        };
-        let left = usize::try_from(self.len_bytes().saturating_sub(offset)).unwrap_or(usize::MAX);
-        let bytes = self.file.read_at(offset, ahead.min(left).max(len))?;
-        let found = bytes.slice(..len);
-        *chunk = Chunk { offset, bytes };
-        Ok(found)
-    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
+use std::sync::Arc;
+use std::thread;
 
 use bytes::{Bytes, BytesMut};
 use ring::digest::{Context, SHA256};
@@ -34,9 +36,9 @@ pub(crate) fn go_error(operation: &str, path: &str, error: &io::Error) -> String
 }
 
 /// An open snapshot file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SnapshotFile {
-    file: File,
+    file: Arc<File>,
     len_bytes: u64,
 }
 
@@ -44,6 +46,7 @@ impl SnapshotFile {
     pub(crate) fn open(path: &str) -> Result<SnapshotFile, String> {
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
         let (len_bytes, file) = opened.map_err(|error| go_error("open", path, &error))?;
+        let file = Arc::new(file);
         Ok(SnapshotFile { file, len_bytes })
     }
 
@@ -80,6 +83,22 @@ impl SnapshotFile {
                 digits(found.as_ref())
             )),
         }
+    }
+
+    /// Verifies the checksum on another thread while `work` runs, whose result counts only if it is right.
+    ///
+    /// # Errors
+    /// As [`SnapshotFile::verify`].
+    pub(crate) fn verify_during<T>(&self, work: impl FnOnce() -> T) -> Result<T, String> {
+        thread::scope(|scope| {
+            let spawn = || thread::Builder::new().spawn_scoped(scope, || self.verify());
+            // Without a checksum it fails at once.
+            let Some(Ok(verifier)) = self.has_sum().then(spawn) else {
+                return self.verify().map(|()| work());
+            };
+            let result = work();
+            verifier.join().expect("it does not panic").map(|()| result)
+        })
     }
 
     /// The length without the checksum.

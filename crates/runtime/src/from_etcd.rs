@@ -117,13 +117,13 @@ impl Database {
         })
     }
 
-    /// The file is read twice: the first pass checks its pages.
+    /// An estimate: free pages are skipped, and some are read again with their overflow.
     fn log_progress(&self) {
         if self.told.get().elapsed() < PROGRESS {
             return;
         }
         self.told.set(Instant::now());
-        let percent = self.read_bytes.get() * 100 / (2 * self.len_bytes).max(1);
+        let percent = (self.read_bytes.get() * 100 / self.len_bytes.max(1)).min(99);
         tracing::info!(
             done = format!("{percent} %"),
             "reading the database of etcd"

@@ -109,6 +109,13 @@ impl Import {
         }
     }
 
+    /// Prepares for the next entries, which have these values: see [`tenet_mvcc::Import::prefetch`].
+    pub fn prefetch<'a>(&mut self, bucket: &[u8], values: impl Iterator<Item = &'a [u8]>) {
+        if bucket == crate::Export::KEYS.as_bytes() {
+            self.keys.prefetch(values);
+        }
+    }
+
     /// Adds an entry. Those of a bucket must come in key order.
     ///
     /// # Errors

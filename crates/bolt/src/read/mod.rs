@@ -3,15 +3,17 @@
 //! Nothing is trusted: every number is checked against the file before it is used, a page is read
 //! only once, and the depth is limited. So hostile bytes can cause nothing worse than an error.
 
+mod ahead;
 mod page;
 mod walk;
 
 use crate::error::BoltError;
 use crate::format::{HEADER_BYTES, META_BYTES, Meta, PAGE_BYTES_MAX, PAGE_BYTES_MIN};
+pub use ahead::ReadAhead;
 use bytes::Bytes;
 use page::Page;
 use std::fmt;
-use tenet_base::limits::BOLT_ERRORS_MAX;
+use tenet_base::limits::{BOLT_DEPTH_MAX, BOLT_ERRORS_MAX};
 pub use walk::{Bucket, Content, Entry, Walk};
 
 /// The bytes of a file.
@@ -115,41 +117,51 @@ impl<S: Source> Db<S> {
     /// limit.
     #[must_use]
     pub fn check(&self) -> Vec<BoltError> {
-        let mut errors = Vec::new();
-        if self.meta.freelist != u64::MAX
-            && let Err(error) = self.check_freelist()
-        {
-            errors.push(error);
-        }
+        let errors = self.walk_all().filter_map(Result::err);
+        errors.take(BOLT_ERRORS_MAX).collect()
+    }
+
+    /// All entries, those of a bucket right after it, and between them the errors of [`Db::check`]. Each
+    /// comes with its depth, which is zero at the root.
+    pub fn walk_all(&self) -> impl Iterator<Item = Result<(usize, Entry), BoltError>> {
+        let freelist = (self.meta.freelist != u64::MAX).then(|| self.check_freelist());
         let mut walks = vec![self.walk(&self.root())];
-        while let Some(walk) = walks.last_mut() {
-            match walk.next() {
+        let entries = std::iter::from_fn(move || self.next_of_all(&mut walks));
+        freelist
+            .and_then(Result::err)
+            .map(Err)
+            .into_iter()
+            .chain(entries)
+    }
+
+    /// `walks` are those of the buckets from the root to the current one, which has the visited pages.
+    fn next_of_all<'a>(
+        &'a self,
+        walks: &mut Vec<Walk<'a, S>>,
+    ) -> Option<Result<(usize, Entry), BoltError>> {
+        let entry = loop {
+            match walks.last_mut()?.next() {
+                Some(Ok(entry)) => break entry,
+                Some(Err(error)) => return Some(Err(error)),
                 None => {
-                    let seen = walks.pop().map(Walk::into_seen);
-                    if let (Some(above), Some(seen)) = (walks.last_mut(), seen) {
-                        above.give_seen(seen);
-                    }
-                }
-                Some(Err(error)) => {
-                    errors.push(error);
-                    if errors.len() >= BOLT_ERRORS_MAX {
-                        break;
-                    }
-                }
-                Some(Ok(entry)) => {
-                    if let Content::Bucket(bucket) = &entry.content {
-                        let seen = walk.take_seen();
-                        if walks.len() >= tenet_base::limits::BOLT_DEPTH_MAX {
-                            let reason = "buckets are nested too deep";
-                            errors.push(BoltError::damaged(entry.offset, reason));
-                            break;
-                        }
-                        walks.push(Walk::new(self, bucket, seen));
-                    }
+                    let seen = walks.pop()?.into_seen();
+                    walks.last_mut()?.give_seen(seen);
                 }
             }
+        };
+        let depth = walks.len() - 1;
+        if let Content::Bucket(bucket) = &entry.content {
+            if walks.len() >= BOLT_DEPTH_MAX {
+                walks.clear();
+                return Some(Err(BoltError::damaged(
+                    entry.offset,
+                    "buckets are nested too deep",
+                )));
+            }
+            let seen = walks[depth].take_seen();
+            walks.push(Walk::new(self, bucket, seen));
         }
-        errors
+        Some(Ok((depth, entry)))
     }
 
     /// Checks the position of the list of free pages. Its contents are needed only for changing the

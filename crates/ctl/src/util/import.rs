@@ -1,5 +1,6 @@
 //! Builds a state from a snapshot.
 
+use tenet_base::Revision;
 use tenet_base::disk::Scratch;
 use tenet_bolt::BoltError;
 use tenet_runtime::{NewCluster, TakeInError, take_in};
@@ -16,7 +17,7 @@ pub(super) struct Bump {
     pub(super) tell: fn(before: i64, after: i64),
 }
 
-/// The state in a snapshot, as the start of `cluster`. Its values are buffered in `scratch`.
+/// The entries of a snapshot for `cluster`, and its newest revision. Values are buffered in `scratch`.
 ///
 /// # Errors
 /// With the file, the position and what to do.
@@ -25,8 +26,7 @@ pub(super) fn read(
     file: SnapshotFile,
     cluster: &NewCluster,
     scratch: Option<Box<dyn Scratch>>,
-    bump: Option<Bump>,
-) -> Result<State, String> {
+) -> Result<(Import, Revision), String> {
     let mut import = Import::new(config(), cluster.store());
     if let Some(scratch) = scratch {
         import = import.with_scratch(scratch);
@@ -37,6 +37,19 @@ pub(super) fn read(
         }
         error => format!("{path}: {error}"),
     })?;
+    Ok((import, newest))
+}
+
+/// The state of what was [`read`], as the start of `cluster`.
+///
+/// # Errors
+/// If the revision cannot be raised so far.
+pub(super) fn finish(
+    path: &str,
+    (mut import, newest): (Import, Revision),
+    cluster: &NewCluster,
+    bump: Option<Bump>,
+) -> Result<State, String> {
     if let Some(bump) = bump {
         let after = import
             .bump(bump.by)
@@ -85,7 +98,7 @@ mod tests {
         };
         let cluster = NewCluster::new(vec![founder], "default", "t").unwrap();
         let file = SnapshotFile::open(&path).unwrap();
-        let error = read(&path, file, &cluster, None, None).unwrap_err();
+        let error = read(&path, file, &cluster, None).unwrap_err();
         error.strip_prefix(&path).unwrap().to_owned()
     }
 
@@ -115,6 +128,11 @@ mod tests {
         );
         let said = refusal(&[sound], |bytes| bytes[3 * 4096 + 8] = 0x40);
         let expected = format!(": damaged at byte {}: flags", 3 * 4096);
+        assert!(said.starts_with(&expected), "{said}");
+        // Damage is reported although an entry before it is wrong.
+        let buckets = [("auth", &b"authNumber"[..], &b"\x01"[..]), sound];
+        let said = refusal(&buckets, |bytes| bytes[4 * 4096 + 8] = 0x40);
+        let expected = format!(": damaged at byte {}: flags", 4 * 4096);
         assert!(said.starts_with(&expected), "{said}");
         let said = refusal(&[sound], |bytes| bytes[..8192].fill(0));
         assert!(said.starts_with(": no bbolt database"), "{said}");

@@ -68,9 +68,13 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
     target.check().map_err(|error| error.to_string())?;
     log(told("restoring snapshot", path, settings, &target));
     let file = SnapshotFile::open(path)?;
-    if !settings.bool(&SKIP_HASH_CHECK) {
-        file.verify().inspect_err(|_| log(unproven(path)))?;
-    }
+    let read = || import::read(path, file.clone(), &cluster, target.scratch());
+    let entries = match settings.bool(&SKIP_HASH_CHECK) {
+        true => read(),
+        false => file
+            .verify_during(read)
+            .inspect_err(|_| log(unproven(path)))?,
+    };
     for member in &cluster.beginning().members {
         log(Entry::new(Level::Info, "added member")
             .with("cluster-id", cluster.identity().cluster.to_string())
@@ -79,7 +83,7 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
             .with("added-peer-peer-urls", member.peer_urls.clone())
             .with("added-peer-is-learner", false));
     }
-    let mut state = import::read(path, file, &cluster, target.scratch(), bump)?;
+    let mut state = import::finish(path, entries?, &cluster, bump)?;
     target
         .write(&cluster, &mut state)
         .map_err(|error| error.to_string())?;

@@ -18,6 +18,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use tenet_base::limits::{PEER_SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_STEP_BYTES};
 use tenet_bolt::WriteError;
+use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_state::Export;
 use tenet_store::chunk::{Chunk, ChunkError, ChunkReader, ChunkWriter};
 use tenet_store::varint;
@@ -134,6 +135,9 @@ impl Out {
     }
 }
 
+/// Up to [`PREFETCH_KEYS_MAX`] entries, each with the offset of its chunk, its key and its value.
+type Group<'a> = [(u64, &'a [u8], &'a [u8])];
+
 /// Decodes the stream.
 #[derive(Debug)]
 pub(super) struct EntryReader {
@@ -153,12 +157,11 @@ impl EntryReader {
         }
     }
 
-    /// Decodes the next bytes. Calls `see` for each complete entry with the offset of its chunk,
-    /// the bucket, the key and the value.
+    /// Decodes the next bytes. Calls `see` for each group of complete entries, with their bucket.
     pub(super) fn push<E: From<ChunkError>>(
         &mut self,
         bytes: &[u8],
-        mut see: impl FnMut(u64, &[u8], &[u8], &[u8]) -> Result<(), E>,
+        mut see: impl FnMut(&[u8], &Group<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         self.chunks.push(bytes);
         while let Some(chunk) = self.chunks.next_chunk()? {
@@ -171,8 +174,7 @@ impl EntryReader {
                 ENTRIES => {
                     let bucket = self.bucket.clone();
                     let bucket = bucket.ok_or_else(|| wrong("entries without a bucket".into()))?;
-                    self.count +=
-                        each_entry(&chunk, |key, value| see(chunk.offset, &bucket, key, value))?;
+                    self.count += each_group(&chunk, |group| see(&bucket, group))?;
                 }
                 END if chunk.payload[..] == self.count.to_le_bytes() => self.ended = true,
                 END => {
@@ -199,18 +201,22 @@ impl EntryReader {
     }
 }
 
-/// Calls `see` for each entry of a chunk. Returns their number.
-fn each_entry<E: From<ChunkError>>(
+/// Calls `see` for each group of a chunk. Returns the number of entries.
+fn each_group<E: From<ChunkError>>(
     chunk: &Chunk,
-    mut see: impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    mut see: impl FnMut(&Group<'_>) -> Result<(), E>,
 ) -> Result<u64, E> {
     let mut rest = &chunk.payload[..];
-    let mut count = 0;
+    let (mut count, mut group) = (0, Vec::with_capacity(PREFETCH_KEYS_MAX));
     while !rest.is_empty() {
         let Some((key, value)) = take_entry(&mut rest) else {
             return Err(ChunkError::new(chunk.offset, "an entry is longer than its chunk").into());
         };
-        see(key, value)?;
+        group.push((chunk.offset, key, value));
+        if group.len() == PREFETCH_KEYS_MAX || rest.is_empty() {
+            see(&group)?;
+            group.clear();
+        }
         count += 1;
     }
     Ok(count)
@@ -271,8 +277,10 @@ mod tests {
         let mut reader = EntryReader::new();
         let mut entries = Vec::new();
         for piece in stream.chunks(piece_bytes) {
-            reader.push(piece, |_, bucket, key, value| {
-                entries.push((bucket.to_vec(), key.to_vec(), value.to_vec()));
+            reader.push(piece, |bucket, group| {
+                for (_, key, value) in group {
+                    entries.push((bucket.to_vec(), key.to_vec(), value.to_vec()));
+                }
                 Ok::<(), ChunkError>(())
             })?;
         }

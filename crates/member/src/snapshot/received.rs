@@ -7,11 +7,13 @@
 use super::entries::EntryReader;
 use crate::boot::{Layout, new_store};
 use crate::identity::Identity;
+use bytes::Bytes;
 use tenet_base::disk::Scratch;
 use tenet_base::{Index, Revision, Term};
-use tenet_bolt::{BoltError, Content, Db, Source};
+use tenet_bolt::{BoltError, Content, Db, Entry, ReadAhead, Source};
+use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::raftpb::Snapshot;
-use tenet_state::{Import, ImportError, State};
+use tenet_state::{Export, Import, ImportError, State};
 use tenet_store::chunk::ChunkError;
 
 /// Why a snapshot is rejected.
@@ -59,41 +61,72 @@ pub enum TakeInError {
 /// Checks a snapshot file and passes all its entries to `import`. Returns its newest revision.
 ///
 /// # Errors
-/// See [`TakeInError`].
+/// See [`TakeInError`]. Then `import` must be discarded.
 pub fn take_in(source: impl Source, import: &mut Import) -> Result<Revision, TakeInError> {
-    let db = Db::open(source)?;
-    if let Some(error) = db.check().into_iter().next() {
-        return Err(error.into());
-    }
-    let mut newest = 0;
-    for bucket in db.walk(&db.root()) {
-        let bucket = bucket?;
-        let Content::Bucket(entries) = &bucket.content else {
-            let key = bucket.key.escape_ascii();
-            return Err(TakeInError::Shape {
-                offset: bucket.offset,
-                what: format!("{key} is a value, but must be a bucket"),
-            });
-        };
-        for entry in db.walk(entries) {
-            let entry = entry?;
-            let offset = entry.offset;
-            let Content::Value(value) = &entry.content else {
-                let (bucket, key) = (bucket.key.escape_ascii(), entry.key.escape_ascii());
-                let what =
-                    format!("bucket {bucket} has a nested bucket {key}, which etcd never writes");
-                return Err(TakeInError::Shape { offset, what });
-            };
-            import
-                .entry(&bucket.key, &entry.key, value)
-                .map_err(|error| TakeInError::Entry { offset, error })?;
-            if bucket.key == b"key"[..] {
-                let main = entry.key.first_chunk();
-                newest = main.map_or(0, |main| i64::from_be_bytes(*main));
+    let db = Db::open(ReadAhead::new(source))?;
+    import_all(&db, import).map_err(|error| match error {
+        TakeInError::File(_) => error,
+        // Damage to the file is the likelier cause, and has another remedy.
+        _ => db
+            .walk_all()
+            .find_map(Result::err)
+            .map_or(error, Into::into),
+    })
+}
+
+fn import_all(db: &Db<impl Source>, import: &mut Import) -> Result<Revision, TakeInError> {
+    let (mut bucket, mut group, mut newest) = (Bytes::new(), Vec::new(), 0);
+    for found in db.walk_all() {
+        let (
+            depth,
+            Entry {
+                key,
+                content,
+                offset,
+            },
+        ) = found?;
+        if group.len() == PREFETCH_KEYS_MAX || depth == 0 {
+            import_group(import, &bucket, &group)?;
+            group.clear();
+        }
+        let misshapen = |what| Err(TakeInError::Shape { offset, what });
+        let shown = key.escape_ascii();
+        match (depth, content) {
+            (0, Content::Bucket(_)) => bucket = key,
+            (0, Content::Value(_)) => {
+                return misshapen(format!("{shown} is a value, but must be a bucket"));
+            }
+            (_, Content::Bucket(_)) => {
+                let bucket = bucket.escape_ascii();
+                return misshapen(format!(
+                    "bucket {bucket} has a nested bucket {shown}, which etcd never writes"
+                ));
+            }
+            (_, Content::Value(value)) => {
+                if bucket == Export::KEYS {
+                    newest = key
+                        .first_chunk()
+                        .map_or(0, |main| i64::from_be_bytes(*main));
+                }
+                group.push((offset, key, value));
             }
         }
     }
-    Ok(Revision(newest))
+    import_group(import, &bucket, &group).map(|()| Revision(newest))
+}
+
+/// Imports up to [`PREFETCH_KEYS_MAX`] entries of a bucket, each with its offset, key and value.
+fn import_group<B: AsRef<[u8]>>(
+    import: &mut Import,
+    bucket: &[u8],
+    group: &[(u64, B, B)],
+) -> Result<(), TakeInError> {
+    import.prefetch(bucket, group.iter().map(|(_, _, value)| value.as_ref()));
+    for &(offset, ref key, ref value) in group {
+        let taken = import.entry(bucket, key.as_ref(), value.as_ref());
+        taken.map_err(|error| TakeInError::Entry { offset, error })?;
+    }
+    Ok(())
 }
 
 /// Builds states from the snapshots that a member receives.
@@ -156,10 +189,8 @@ impl StreamImport {
     /// See [`TakeInError`]. Then the whole snapshot must be discarded.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), TakeInError> {
         let import = &mut self.import;
-        self.entries.push(bytes, |offset, bucket, key, value| {
-            let taken = import.entry(bucket, key, value);
-            taken.map_err(|error| TakeInError::Entry { offset, error })
-        })
+        self.entries
+            .push(bytes, |bucket, group| import_group(import, bucket, group))
     }
 
     /// Returns the state, after a check against the metadata `snapshot`.
