@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
-use super::slow_disk::{Limit, with_slow_disk};
+use super::slow_disk::{CLOUD_DISK, with_slow_disk};
 use super::store::Space;
 use super::watched::forget_files;
 use crate::Failure;
@@ -20,8 +20,6 @@ For the random order there are twice as many overwrites as keys, then a compacti
 A reboot is a clean stop and an empty page cache; then a cgroup allows 3,000 reads and 125 MiB a second, as the usual volume of a cloud does.
 
 ";
-
-const CLOUD_DISK: [(Limit, u32); 2] = [(Limit::Reads, 3_000), (Limit::ReadBytes, 125 << 20)];
 
 /// Runs all scenarios.
 pub(super) fn lists(

@@ -36,6 +36,11 @@ impl Bench {
         Contender::new(Kind::Floor, self.command.clone())
     }
 
+    /// The server in the same program.
+    pub(super) fn tenet(&self) -> Contender {
+        Contender::new(Kind::Tenet, self.command[..1].to_vec())
+    }
+
     /// The number of keys, which is `usual` unless options say otherwise.
     pub(super) fn keys(&self, usual: u64) -> u64 {
         let quick = if self.quick { usual / 20 } else { usual };

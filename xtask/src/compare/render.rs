@@ -121,6 +121,7 @@ const CALM_P999: Figure = Figure {
     scale: 1e-3,
 };
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
+const RESTORE: Figure = finding("the restore alone, s", "/findings/work_s");
 
 const APPLIER: Figure = finding("applier, us per operation", "/findings/applier");
 const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
@@ -144,6 +145,9 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
     Some(match scenario {
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
+        scenario if scenario.starts_with("10 million keys") => &[START, MEMORY_PEAK],
+        scenario if scenario.starts_with("restore of") => &[RESTORE, START],
+        scenario if scenario.starts_with("a new member") => &[WORK],
         scenario if scenario.starts_with("list of keys") => &[CPU, P50],
         scenario if scenario.ends_with("after a reboot") => &[START, LISTED],
         scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
@@ -216,7 +220,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `leased-keys`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
@@ -263,6 +267,7 @@ fn section(raw: &Value) -> String {
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("leased-keys") => super::leased_keys::METHOD.to_owned() + &servers_table(raw),
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
+        Some("recovery") => super::recovery::METHOD.to_owned() + &servers_table(raw),
         Some("renewals") => super::renewals::METHOD.to_owned() + &servers_table(raw),
         Some("queues") => super::queues::METHOD.to_owned() + &servers_table(raw),
         Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),

@@ -7,7 +7,7 @@ use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
     bare_disk, costly_writes, costs, fan_out, leased_keys, lists, others, overload, queues,
-    renewals, stalls, store, threads, users,
+    recovery, renewals, stalls, store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -136,6 +136,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "leased-keys",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: leased_keys::leased_keys,
+    },
+    Group {
+        name: "recovery",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: recovery::recovery,
     },
     Group {
         name: "costly-writes",

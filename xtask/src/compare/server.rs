@@ -344,6 +344,12 @@ impl Server {
         fs::read_to_string(self.folder.join("log")).unwrap_or_default()
     }
 
+    /// The flags with which a restore makes the same member.
+    pub(super) fn founding_flags(&self) -> impl Iterator<Item = &str> {
+        let words = self.command.get_args().filter_map(|word| word.to_str());
+        words.filter(|word| word.starts_with("--name=") || word.starts_with("--initial-"))
+    }
+
     /// Gives the server the core of the clients as well, from its next start on.
     pub(super) fn allow_both_cores(&mut self) {
         let cores = format!("{SERVER_CORE},{CLIENT_CORE}");
@@ -414,6 +420,10 @@ impl Server {
 
     /// Sends SIGTERM, and waits for the end of the process.
     fn stop(&mut self) {
+        // Its id may be that of another process by now.
+        if let Ok(Some(_)) = self.child.try_wait() {
+            return;
+        }
         let _ = Command::new("kill")
             .arg(self.child.id().to_string())
             .status();

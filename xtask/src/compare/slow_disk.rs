@@ -9,6 +9,10 @@ use crate::Failure;
 /// The root of the first version of the kernel's interface.
 const ROOT_V1: &str = "/sys/fs/cgroup/blkio";
 
+/// The usual volume of a cloud.
+pub(super) const CLOUD_DISK: [(Limit, u32); 2] =
+    [(Limit::Reads, 3_000), (Limit::ReadBytes, 125 << 20)];
+
 /// What is limited per second.
 #[derive(Clone, Copy)]
 pub(super) enum Limit {

@@ -69,7 +69,7 @@ impl Space {
 }
 
 /// Results that do not come from the load generator.
-fn found(scenario: &'static str, findings: Value) -> Measured {
+pub(super) fn found(scenario: &'static str, findings: Value) -> Measured {
     Measured {
         scenario,
         report: json!({ "findings": findings }),
