@@ -20,8 +20,9 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 Each start follows `kill -9`, with an empty page cache.
 The stores with 10 million keys are the same files for all. They were killed at their worst moment, just before the next [flush with index](store-format.md#jobs): after 580,000 random overwrites of 1 kB, or 2.4 million of 76 bytes.
-For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, and then starts on one core with the cloud's disk of [lists](#lists).
+For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, and then starts on one core with the cloud's disk of [lists](#lists). That is nearly the worst moment for a commit that writes its index only after 100,000 records, and any moment for one that counts their bytes.
 The snapshot is one file for all, made by Tenet: a million puts of 500 bytes to random keys. Its restore and the start have both cores. Then a learner joins that member, on one of these cores.
+`etcdutl` copies the file, and etcd builds its index at the start. Tenet's restore builds the index, and writes each value twice.
 
 ";
 
