@@ -71,3 +71,44 @@ impl Behind<'_> {
         Ok((parts.key, entry))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Numbers;
+    use tenet_base::cores::OneCore;
+    use tenet_store::Store;
+
+    #[test]
+    fn a_record_that_no_history_has_is_refused() {
+        for ([create, modified, version], cut_revision, refusal) in [
+            ([3, 5, 2], 5, None),
+            ([3, 5, 2], 4, Some("above revision 4 of the cut")),
+            ([3, 4, 2], 5, Some("impossible")),
+            ([6, 5, 2], 5, Some("impossible")),
+            ([i64::MIN, 5, 2], 5, Some("impossible")),
+            ([3, 5, 0], 5, Some("impossible")),
+        ] {
+            let numbers = Numbers {
+                create,
+                modified,
+                version,
+                lease: 0,
+            };
+            let mut store = Store::default();
+            store.append(Rev::new(5, 0), false, |out| {
+                record::encode(out, b"k", b"v", &numbers)
+            });
+            let behind = Behind {
+                view: &store.view(),
+                path: &FilePath::new("index"),
+                index_revision: 3,
+                cut_revision,
+            };
+            match (behind.runs(&OneCore).map(|(_, count)| count), refusal) {
+                (Err(error), Some(why)) => assert!(error.to_string().contains(why), "{error}"),
+                found => assert_eq!(found, (Ok(1), None)),
+            }
+        }
+    }
+}

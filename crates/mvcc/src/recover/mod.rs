@@ -57,6 +57,11 @@ impl Mvcc {
             );
             return Err(damaged(&path, 0, reason));
         }
+        assert_eq!(
+            tree.entries(),
+            live.len() as u64,
+            "the index has not one entry for each record: its merge has lost or repeated some"
+        );
         store.recovered(&live, behind_index);
         let revision = match planted(Incident::RevisionOfKeys) {
             true => {
