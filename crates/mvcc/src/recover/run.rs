@@ -56,7 +56,10 @@ impl Unsorted {
             group.clone().for_each(prefetch);
             let mut has_start = false;
             for (key, numbers) in group.map(split_key) {
-                if !has_start && key != last {
+                // Each part of the index seeks, so a long history needs starts too. Its key is repeated once
+                // its entries take as many bytes.
+                let is_far = || bytes.len() - starts.last().unwrap_or(&0) >= 2 * key.len();
+                if !has_start && (key != last || is_far()) {
                     starts.push(bytes.len());
                     (has_start, last) = (true, &[]);
                 }
@@ -237,7 +240,18 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_stored_once_however_often_it_was_written() {
+    fn a_seek_need_not_read_a_long_history() {
+        let mut unsorted = Unsorted::with_capacity(0);
+        for main in 2..10_000 {
+            unsorted.push(&[7; 50], Entry::new(Rev::new(main, 0), 2, 1, false));
+        }
+        let Run { bytes, mut starts } = unsorted.into_run();
+        starts.push(bytes.len());
+        assert!(starts.array_windows().all(|[one, next]| next - one < 200));
+    }
+
+    #[test]
+    fn a_long_key_is_not_stored_for_each_of_its_entries() {
         let mut unsorted = Unsorted::with_capacity(0);
         for main in 2..102 {
             unsorted.push(&[7; 10_000], Entry::new(Rev::new(main, 0), 2, 1, false));
