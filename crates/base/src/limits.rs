@@ -458,6 +458,10 @@ pub const STORE_BYTES_BEHIND_INDEX_PER_ENTRY: u64 = 64;
 pub const STORE_BYTES_BEHIND_INDEX_MIN: u64 = 64 * 1024 * 1024;
 /// and for each byte of its last file, so that it adds little to what is written.
 pub const STORE_BYTES_BEHIND_INDEX_PER_BYTE: u64 = 16;
+/// Mean bytes of the records of a segment from which on it gets a hint file,
+pub const STORE_HINTED_RECORD_BYTES_MIN: usize = 512;
+/// if the segment has so many bytes for each of that file.
+pub const STORE_BYTES_PER_HINT_BYTE_MIN: u64 = 4;
 /// Threads that decode the store at a start. More would wait for the one that joins their results.
 pub const START_THREADS_MAX: usize = 8;
 /// Pieces of work, each of about a millisecond, for which such a thread is started.

@@ -57,6 +57,7 @@ impl Mvcc {
     }
 
     pub(crate) fn from_parts(tree: Tree, mut store: Store, revision: i64, compacted: i64) -> Self {
+        store.set_hint_of(crate::record::hint);
         let view = View {
             tree: tree.share(),
             store: store.view(),

@@ -88,6 +88,16 @@ pub(crate) fn key(mut record: &[u8]) -> Option<&[u8]> {
     take_bytes(&mut record, KEY)
 }
 
+/// The fields of a record that the index has, which are a record too. A malformed one is returned whole.
+pub(crate) fn hint(record: &[u8]) -> &[u8] {
+    let mut rest = record;
+    let taken = take_bytes(&mut rest, KEY).and_then(|_| {
+        let mut tags = [CREATE, MOD, VERSION].into_iter();
+        tags.try_for_each(|tag| take_number(&mut rest, tag).map(drop))
+    });
+    taken.map_or(record, |()| &record[..record.len() - rest.len()])
+}
+
 /// Takes a field that is omitted when empty; `None` if it is malformed.
 #[inline(always)]
 fn take_bytes<'a>(rest: &mut &'a [u8], tag: u8) -> Option<&'a [u8]> {

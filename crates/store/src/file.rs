@@ -24,6 +24,14 @@ use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FileId(pub u64);
 
+impl FileId {
+    /// The number that is shown with exactly these digits.
+    pub(crate) fn parse(digits: &str) -> Option<FileId> {
+        let id = FileId(u64::from_str_radix(digits, 16).ok()?);
+        (id.to_string() == digits).then_some(id)
+    }
+}
+
 impl fmt::Display for FileId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
@@ -66,15 +74,14 @@ pub fn parse_name(name: &str) -> Option<(FileKind, FileId)> {
     let kind = FileKind::ALL
         .into_iter()
         .find(|kind| kind.ending() == ending)?;
-    let id = FileId(u64::from_str_radix(digits, 16).ok()?);
-    (id.to_string() == digits).then_some((kind, id))
+    Some((kind, FileId::parse(digits)?))
 }
 
 pub(crate) const HEADER_BYTES: u64 = 32;
 const FOOTER_BYTES: usize = 48;
 const MAGIC: [u8; 8] = *b"TENETSG\x01";
 /// Bytes that are collected for one write.
-const PIECE_BYTES: usize = 256 * 1024;
+pub(crate) const PIECE_BYTES: usize = 256 * 1024;
 
 /// What the manifest records of a segment's file, to tell it from any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

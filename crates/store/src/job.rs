@@ -12,10 +12,11 @@
 use crate::ReadError;
 use crate::directory::Directory;
 use crate::file::{self, FileId, FileKind, FileWriter, SegmentMeta, SideWriter};
+use crate::hints::{self, HintWriter, Hints};
 use crate::manifest::{Cut, IndexFile, Manifest, SideFile};
 use crate::segment::{Block, Segment, Stored};
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -64,6 +65,9 @@ pub struct Job {
     sources: VecDeque<Source>,
     writing: Option<Writing>,
     written: Vec<(SegmentMeta, Directory)>,
+    hints: Hints,
+    /// The hint file of the segment that was written last, until it is complete.
+    hint_file: Option<SideWriter>,
     sides: VecDeque<(FileKind, FileId, SideWriter)>,
     /// The new manifest. Until the last step its segments are the old ones.
     manifest: Manifest,
@@ -99,6 +103,7 @@ enum Stage {
 struct Writing {
     source: Source,
     file: FileWriter,
+    hints: Option<HintWriter>,
     segment: usize,
     at: usize,
     /// What was read last from that segment.
@@ -111,6 +116,8 @@ pub struct Done {
     pub(crate) replaced: Range<usize>,
     pub(crate) segments: Vec<Segment>,
     pub(crate) manifest: Manifest,
+    /// The segments that have a hint file.
+    pub(crate) hinted: BTreeSet<FileId>,
     /// Bytes that were written, drafts included.
     pub written_bytes: u64,
     /// Whether the index was written.
@@ -129,6 +136,7 @@ impl Job {
     pub(crate) fn new(
         dir: FilePath,
         mut manifest: Manifest,
+        hints: Hints,
         replaced: Range<usize>,
         sources: Vec<Source>,
         sides: Option<SideContents>,
@@ -154,6 +162,8 @@ impl Job {
             sources: sources.into(),
             writing: None,
             written: Vec::new(),
+            hints,
+            hint_file: None,
             sides: files,
             manifest,
             before,
@@ -226,6 +236,10 @@ impl Job {
         if let Some(writing) = self.writing.take() {
             return self.copy(writing).map(Some);
         }
+        if let Some(file) = &mut self.hint_file {
+            let ops = file.next();
+            return Ok(ops.or_else(|| self.hint_file.take().map(|file| file.seal())));
+        }
         if let Some(source) = self.sources.pop_front() {
             return Ok(Some(self.begin_file(source)));
         }
@@ -267,6 +281,7 @@ impl Job {
             source.segments.clear();
         }
         self.writing = Some(Writing {
+            hints: self.hints.writer(&source.segments),
             source,
             file,
             segment: 0,
@@ -307,23 +322,32 @@ impl Job {
                         record.verify();
                     }
                     writing.file.push(&record);
+                    if let Some(hints) = &mut writing.hints {
+                        hints.push(&record.data);
+                    }
                 }
                 writing.block = Some(block);
             }
             writing.at = run.end;
         }
+        Ok(self.end_file(writing))
+    }
+
+    fn end_file(&mut self, writing: Writing) -> Vec<DiskOp> {
         let path = writing.file.path().clone();
-        Ok(match writing.file.finish() {
-            Some((ops, meta, directory)) => {
-                self.written.push((meta, directory));
-                ops
-            }
+        let Some((ops, meta, directory)) = writing.file.finish() else {
             // A file without records is not kept.
-            None => vec![
+            return vec![
                 DiskOp::Close { path: path.clone() },
                 DiskOp::Remove { path },
-            ],
-        })
+            ];
+        };
+        self.hint_file = writing.hints.and_then(|all| all.finish(&self.dir, &meta));
+        if self.hint_file.is_some() {
+            self.hints.files.insert(meta.id);
+        }
+        self.written.push((meta, directory));
+        ops
     }
 
     fn sealed(&mut self, kind: FileKind, file: SideFile) {
@@ -352,13 +376,16 @@ impl Job {
 
     /// Makes the new manifest's name durable, then removes the files that it no longer names. A
     /// removed file stays readable for those who have it open: see `DiskView::open`.
-    fn clear(&self) -> Vec<DiskOp> {
+    fn clear(&mut self) -> Vec<DiskOp> {
         let mut ops = vec![DiskOp::SyncDir {
             path: self.dir.clone(),
         }];
         let after: Vec<_> = self.manifest.files().collect();
         let gone = self.before.iter().filter(|file| !after.contains(file));
         let gone = gone.map(|(kind, id)| file::path(&self.dir, *kind, *id));
+        let is_stale = |id: &FileId| self.wrote_index || !after.contains(&(FileKind::Segment, *id));
+        let stale = self.hints.files.extract_if(.., is_stale);
+        let gone = gone.chain(stale.map(|id| hints::path(&self.dir, id)));
         let gone = gone.chain(self.drafts.iter().cloned());
         ops.extend(gone.map(|path| DiskOp::Remove { path }));
         ops
@@ -383,6 +410,7 @@ impl Job {
             replaced: self.replaced,
             segments,
             manifest: self.manifest,
+            hinted: self.hints.files,
             written_bytes: self.written_bytes,
             wrote_index: self.wrote_index,
         })

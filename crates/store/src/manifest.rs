@@ -15,7 +15,7 @@
 //! Numbers are little-endian. Segments are in revision order.
 
 use crate::file::{self, FileId, FileKind, SegmentMeta};
-use crate::{OpenError, ReadError};
+use crate::{OpenError, ReadError, hints};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use tenet_base::disk::{DRAFT_ENDING, DiskOp, DiskView, FilePath};
 use tenet_base::{ClusterId, Index, MemberId, Revision, Term, crc, limits};
@@ -344,7 +344,9 @@ pub(crate) fn strays(
         |kind, id| manifest.is_some_and(|manifest| manifest.files().any(|file| file == (kind, id)));
     let stray = |name: &String| match file::parse_name(name) {
         Some((kind, id)) => !named(kind, id),
-        None => name == TEMPORARY || name.ends_with(DRAFT_ENDING),
+        None => {
+            name == TEMPORARY || name.ends_with(DRAFT_ENDING) || hints::parse_name(name).is_some()
+        }
     };
     Ok(names
         .iter()

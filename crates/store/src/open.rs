@@ -4,7 +4,7 @@ use crate::file::{self, SegmentMeta};
 use crate::manifest::{Manifest, strays};
 use crate::segment::{Segment, Stored};
 use crate::segments::Store;
-use crate::{FileKind, ReadError};
+use crate::{FileKind, ReadError, hints};
 use std::sync::Arc;
 use tenet_base::cores::map_in_order;
 use tenet_base::disk::{DiskView, FilePath, FileReader};
@@ -77,7 +77,7 @@ pub struct Opened {
 pub struct Found {
     /// The store, if there is one.
     pub store: Option<Opened>,
-    /// Files that the manifest does not name, to be removed.
+    /// Files that the store does not need, to be removed.
     pub strays: Vec<FilePath>,
 }
 
@@ -87,11 +87,15 @@ pub struct Found {
 /// If a file is missing, damaged or of a newer format. Nothing was changed.
 pub fn open(view: &dyn DiskView, dir: &FilePath) -> Result<Found, OpenError> {
     let manifest = Manifest::read(view, dir)?;
-    let strays = strays(view, dir, manifest.as_ref())?;
-    let store = match manifest {
+    let mut strays = strays(view, dir, manifest.as_ref())?;
+    let mut store = match manifest {
         None => None,
         Some(manifest) => Some(open_files(view, dir, manifest)?),
     };
+    if let Some(Opened { store, .. }) = &mut store {
+        strays
+            .retain(|path| !hints::parse_name(path.name()).is_some_and(|id| store.keep_hints(id)));
+    }
     Ok(Found { store, strays })
 }
 

@@ -15,9 +15,13 @@
 
 mod garbage;
 mod spill;
+mod unindexed;
+
+pub use unindexed::Unindexed;
 
 use crate::directory::DATA_BYTES_MAX;
 use crate::file::{FileId, FileKind};
+use crate::hints::Hints;
 use crate::job::{Done, Job, SideContents, Source, bit};
 use crate::manifest::Manifest;
 use crate::record_set::RecordSet;
@@ -85,6 +89,7 @@ struct Begun {
 pub struct Store {
     dir: FilePath,
     manifest: Manifest,
+    hints: Hints,
     pending: SegmentBuilder,
     /// All records that are not pending. The first `stored` sealed segments are files.
     list: View,
@@ -166,6 +171,7 @@ impl Store {
         Store {
             dir,
             manifest,
+            hints: Hints::default(),
             pending: SegmentBuilder::default(),
             stored: sealed.len(),
             list: View {
@@ -303,13 +309,6 @@ impl Store {
         self.appended_since_index
     }
 
-    /// Bytes of the records that are newer than the durable index. A start reads them.
-    #[must_use]
-    pub fn bytes_behind_index(&self) -> u64 {
-        let from = Rev::new(self.manifest.index.revision.get().saturating_add(1), 0);
-        self.list.data_bytes_from(from) + self.pending.data_bytes() as u64
-    }
-
     /// Bytes of the durable index.
     #[must_use]
     pub fn index_bytes(&self) -> u64 {
@@ -331,6 +330,7 @@ impl Store {
         );
         self.manifest.next_file = other.manifest.next_file;
         self.superseded = Some(other.manifest.files().collect());
+        self.hints.files.clone_from(&other.hints.files);
     }
 
     /// Whether a job is running.
@@ -381,7 +381,24 @@ impl Store {
         let mut manifest = self.manifest.clone();
         manifest.received = self.superseded.is_some();
         let gone = self.superseded.take().unwrap_or_default();
-        Job::new(self.dir.clone(), manifest, unflushed, sources, Some(sides)).removing(gone)
+        let hints = self.hints_for_job(sides.index.is_none());
+        Job::new(
+            self.dir.clone(),
+            manifest,
+            hints,
+            unflushed,
+            sources,
+            Some(sides),
+        )
+        .removing(gone)
+    }
+
+    /// A job writes hints if the index will lack some of its records, unless space is wanted.
+    fn hints_for_job(&self, is_unindexed: bool) -> Hints {
+        Hints {
+            hint_of: self.hints.hint_of.filter(|_| is_unindexed && !self.hurry),
+            files: self.hints.files.clone(),
+        }
     }
 
     /// Whether a rewrite would free much space, but needs a new durable index first.
@@ -461,7 +478,12 @@ impl Store {
         });
         let source = Source { segments, left_out };
         let manifest = self.manifest.clone();
-        Job::new(self.dir.clone(), manifest, range, vec![source], None)
+        let newest = source
+            .segments
+            .last()
+            .map(|last| last.directory().last_main());
+        let hints = self.hints_for_job(newest > Some(manifest.index.revision.get()));
+        Job::new(self.dir.clone(), manifest, hints, range, vec![source], None)
     }
 
     /// The next step of the scrub; `None` while a job is running, or at the end of a pass, after
@@ -525,6 +547,7 @@ impl Store {
             replaced,
             segments,
             manifest,
+            hinted,
             wrote_index,
             ..
         } = done;
@@ -544,6 +567,7 @@ impl Store {
         self.files = self.count_files();
         self.damaged_sides &= !wrote_index;
         self.manifest = manifest;
+        self.hints.files = hinted;
         let named = &self.manifest.segments;
         self.damaged_frames
             .retain(|id| named.iter().any(|meta| meta.id == *id));

@@ -1,5 +1,6 @@
 //! Tests the store against a plain map, on a disk in memory.
 
+mod hints;
 mod reads;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Reads the records that are newer than the index file, and sorts their entries into runs.
 //!
-//! Each run is made of neighbouring records, on any core.
+//! Each run is made of neighbouring files, on any core.
 
 use super::damaged;
 use super::entries::is_possible;
@@ -11,55 +11,58 @@ use crate::record;
 use tenet_base::cores::{Cores, map_in_order};
 use tenet_base::disk::FilePath;
 use tenet_base::limits::START_RUNS_MAX;
-use tenet_store::{ReadError, Record, Rev, View};
+use tenet_store::{ReadError, Rev, Unindexed};
 
 /// The records behind an index file.
 pub(super) struct Behind<'a> {
-    pub(super) view: &'a View,
+    pub(super) files: &'a [Unindexed<'a>],
     /// The index file, for errors.
     pub(super) path: &'a FilePath,
-    pub(super) index_revision: i64,
     pub(super) cut_revision: i64,
 }
 
 impl Behind<'_> {
     /// Reads and sorts all. Also returns their number.
     pub(super) fn runs(&self, cores: &dyn Cores) -> Result<(Vec<Run>, u64), ReadError> {
-        let from = Rev::new(self.index_revision.saturating_add(1), 0);
-        let count = self.view.scan_infos(from).count();
-        let per_run = count.div_ceil(START_RUNS_MAX).max(1);
-        let firsts = self.view.scan_infos(from).step_by(per_run);
+        let per_run = self.files.len().div_ceil(START_RUNS_MAX).max(1);
         let mut runs = Vec::new();
         map_in_order(
             cores,
-            firsts,
-            |first| self.read(first.rev, per_run),
+            self.files.chunks(per_run),
+            |files| self.read(files),
             |run| run.map(|run| runs.push(run)),
         )?;
-        Ok((runs, count as u64))
+        Ok((runs, records(self.files) as u64))
     }
 
-    fn read(&self, first: Rev, count_max: usize) -> Result<Run, ReadError> {
-        let mut unsorted = Unsorted::with_capacity(count_max);
-        for found in self.view.scan(first).take(count_max) {
-            let found = found?;
-            let wrong = |what| damaged(self.path, 0, format!("record {} is {what}", found.rev));
-            let (key, entry) = self.entry_of(&found).map_err(wrong)?;
-            unsorted.push(key, entry);
+    fn read(&self, files: &[Unindexed<'_>]) -> Result<Run, ReadError> {
+        let mut unsorted = Unsorted::with_capacity(records(files));
+        for file in files {
+            file.visit(|rev, tombstone, record| {
+                let wrong = |what| damaged(self.path, 0, format!("record {rev} is {what}"));
+                let (key, entry) = self.entry_of(rev, tombstone, record).map_err(wrong)?;
+                unsorted.push(key, entry);
+                Ok(())
+            })?;
         }
         Ok(unsorted.into_run())
     }
 
-    /// The key and the entry of a record, or what it is instead.
+    /// The key and the entry of a record or its hint, or what it is instead.
     #[inline]
-    fn entry_of<'a>(&self, found: &'a Record) -> Result<(&'a [u8], Entry), String> {
-        let parts = record::parse(&found.data).ok_or("not a key-value")?;
-        let (rev, numbers) = (found.rev, parts.numbers);
+    fn entry_of<'a>(
+        &self,
+        rev: Rev,
+        tombstone: bool,
+        record: &'a [u8],
+    ) -> Result<(&'a [u8], Entry), String> {
+        let parts = record::parse(record).ok_or("not a key-value")?;
+        let numbers = parts.numbers;
         if rev.main > self.cut_revision {
             return Err(format!("above revision {} of the cut", self.cut_revision));
         }
-        if found.tombstone || is_mark(&parts) {
-            return Ok((parts.key, Entry::new(rev, 0, 0, found.tombstone)));
+        if tombstone || is_mark(&parts) {
+            return Ok((parts.key, Entry::new(rev, 0, 0, tombstone)));
         }
         let entry = Entry::new(rev, numbers.create, numbers.version, false);
         if numbers.modified != rev.main || entry.version == 0 || !is_possible(parts.key, &entry) {
@@ -72,12 +75,14 @@ impl Behind<'_> {
     }
 }
 
+fn records(files: &[Unindexed<'_>]) -> usize {
+    files.iter().map(Unindexed::records).sum()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::record::Numbers;
-    use tenet_base::cores::OneCore;
-    use tenet_store::Store;
 
     #[test]
     fn a_record_that_no_history_has_is_refused() {
@@ -95,19 +100,19 @@ mod tests {
                 version,
                 lease: 0,
             };
-            let mut store = Store::default();
-            store.append(Rev::new(5, 0), false, |out| {
-                record::encode(out, b"k", b"v", &numbers)
-            });
+            let mut record = Vec::new();
+            record::encode(&mut record, b"k", b"v", &numbers);
             let behind = Behind {
-                view: &store.view(),
+                files: &[],
                 path: &FilePath::new("index"),
-                index_revision: 3,
                 cut_revision,
             };
-            match (behind.runs(&OneCore).map(|(_, count)| count), refusal) {
-                (Err(error), Some(why)) => assert!(error.to_string().contains(why), "{error}"),
-                found => assert_eq!(found, (Ok(1), None)),
+            let [whole, by_hint] = [&record[..], record::hint(&record)]
+                .map(|bytes| behind.entry_of(Rev::new(5, 0), false, bytes));
+            assert_eq!(whole, by_hint);
+            match (whole.map(|(_, entry)| entry.version), refusal) {
+                (Err(error), Some(why)) => assert!(error.contains(why), "{error}"),
+                found => assert_eq!(found, (Ok(2), None)),
             }
         }
     }

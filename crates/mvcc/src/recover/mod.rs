@@ -4,7 +4,7 @@
 //! Checked are the checksums and numbering of chunks, the order of entries, that the store has a
 //! record for each, and that every record after the index follows from the previous state of its
 //! key. The records that the index names are not read: that would make a start as slow as reading
-//! everything.
+//! everything. Neither are later ones that have hints.
 
 mod behind;
 mod decode;
@@ -37,14 +37,6 @@ impl Mvcc {
         let records = manifest.segments.iter().map(|file| file.records).sum();
         let file = IndexFile::open(disk, &path)?;
         let (head, cut) = (file.head, manifest.cut);
-        let behind = Behind {
-            view: &view,
-            path: &path,
-            index_revision: head.revision,
-            cut_revision: cut.revision.get(),
-        };
-        let (runs, behind_index) = behind.runs(disk.cores())?;
-        let (tree, live) = file.merge(&runs, &view, records)?;
         let compacted = cut.compacted.map_or(-1, |at| at.get());
         if head.revision != manifest.index.revision.get()
             || head.revision > cut.revision.get()
@@ -57,6 +49,13 @@ impl Mvcc {
             );
             return Err(damaged(&path, 0, reason));
         }
+        let (runs, behind_index) = Behind {
+            files: &store.unindexed(disk),
+            path: &path,
+            cut_revision: cut.revision.get(),
+        }
+        .runs(disk.cores())?;
+        let (tree, live) = file.merge(&runs, &view, records)?;
         assert_eq!(
             tree.entries(),
             live.len() as u64,

@@ -209,8 +209,8 @@ fn contents_that_contradict_each_other_are_refused() {
     let set_number = |chunks: &mut Vec<(u8, Vec<u8>)>, at: usize, number: i64| {
         chunks[HEAD].1[at * 8..at * 8 + 8].copy_from_slice(&number.to_le_bytes());
     };
-    let (_, why) = refused(|chunks| set_number(chunks, 0, 5));
-    assert!(why.contains("is above revision 5"), "{why}");
+    let (_, why) = refused(|chunks| chunks[ENTRIES].1[7] = 8);
+    assert!(why.contains("is above revision 7"), "{why}");
     let (_, why) = refused(|chunks| set_number(chunks, 0, 9));
     assert!(why.contains("it is of revision 9"), "{why}");
     let (_, why) = refused(|chunks| set_number(chunks, 1, 8));
@@ -305,7 +305,39 @@ fn chunks_that_contradict_each_other_are_refused() {
     assert_eq!(why, "entry 5.0 does not match its record");
 }
 
-/// Their runs end within one transaction.
+#[test]
+fn a_start_reads_no_long_value_behind_the_index() {
+    let mut mvcc = store();
+    let mut disk = flushed(&mut mvcc);
+    // More files than runs.
+    for number in 0..70 {
+        let mut txn = mvcc.begin();
+        txn.put(&"b".into(), &vec![b'#'; 3_000].into(), LeaseId(3));
+        txn.put(&(number % 9).to_string().into(), &Bytes::new(), LeaseId(3));
+        txn.end();
+        delete(&mut mvcc, "b");
+        mvcc.publish(Index(10), Term(2));
+        flush(&mut mvcc, &mut disk, false, |_| {});
+    }
+    let recovered = recover(&disk).expect("intact");
+    assert_eq!(history_after_puts(recovered), history_after_puts(mvcc));
+
+    let last = |ending| {
+        let paths = disk.paths().filter(|path| path.as_str().ends_with(ending));
+        paths.last().expect("there").clone()
+    };
+    let (segment, hints) = (last(".segment"), last(".hints"));
+    disk.contents(&segment).expect("there")[1_000] ^= 1;
+    let recovered = recover(&disk).expect("no value is read");
+    let before_delete = RangeRequest {
+        revision: recovered.revision().get() - 1,
+        ..everything()
+    };
+    assert!(recovered.views().load().range(&before_delete).is_err());
+    disk.put(&hints, Vec::new());
+    assert!(recover(&disk).is_err());
+}
+
 #[test]
 fn records_behind_the_index_come_back_whatever_their_lengths() {
     let mut mvcc = store();
