@@ -136,7 +136,8 @@ pub enum DiskOp {
         /// The new name.
         to: FilePath,
     },
-    /// Gives a file a second name in the same directory. Fails if that name is taken.
+    /// Gives a file a second name. A simulated disk needs both in one directory.
+    /// Fails if that name is taken.
     Link {
         /// The file.
         from: FilePath,
@@ -334,8 +335,9 @@ pub const DRAFT_ENDING: &str = ".draft";
 
 /// Writes temporary files that [`DiskOp::Link`] can give a lasting name.
 pub trait Drafts {
-    /// Writes `pieces` as a new file in `dir`, not necessarily durably. Returns its path, which ends
-    /// with [`DRAFT_ENDING`], and a reader. The path is removed some time after the reader is gone.
+    /// Writes `pieces` as a new file that can be linked into `dir`, not necessarily durably. Returns its
+    /// path, which ends with [`DRAFT_ENDING`], and a reader. The path is removed some time after
+    /// the reader is gone.
     ///
     /// # Errors
     /// If there is no space, the disk fails, or it has no links.

@@ -28,7 +28,7 @@ pub enum StartError {
     )]
     InUse { path: PathBuf, holder: Option<u32> },
     #[error(
-        "the data directory {path} is etcd's. To take it over, up to {needed_bytes} bytes must be free, \
+        "the data directory {path} is etcd's. To take it over, {needed_bytes} bytes must be free, \
          but only {free_bytes} are: free some space, or make the database smaller with \"etcdutl defrag\". \
          Nothing was changed"
     )]

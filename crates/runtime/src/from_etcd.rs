@@ -4,22 +4,22 @@
 //! the free space, and logs the progress.
 
 use crate::data_dir::StartError;
-use crate::disk::{RealDisk, Roots, ScratchFile};
+use crate::disk::{LateSyncs, RealDisk, Roots, ScratchFile};
 use crate::restore::{RestoreError, write_files};
 use bytes::Bytes;
 use std::cell::Cell;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
-use tenet_base::disk::{DiskOp, DiskView as _};
+use tenet_base::disk::{DiskOp, DiskView as _, FilePath};
 use tenet_bolt::{Source, SourceError};
 use tenet_member::{EtcdDirectory, Options};
 
 /// The time between two messages about the progress.
 const PROGRESS: Duration = Duration::from_secs(1);
-/// Values are written twice: to a scratch file, from there to the store.
-const COPIES: u64 = 2;
+/// Holds the values until the store takes them.
+const DRAFTS_DIR: &str = "member/takeover.tmp";
 
 /// Takes over the data directory if it is etcd's.
 ///
@@ -30,9 +30,23 @@ pub(crate) fn take_over(
     disk: &mut RealDisk,
     options: &Options,
 ) -> Result<(), StartError> {
+    // One that was killed has left its drafts. They only take space, so an error is harmless.
+    let remove_drafts = || drop(fs::remove_dir_all(roots.data_dir.join(DRAFTS_DIR)));
+    remove_drafts();
     let Some(directory) = EtcdDirectory::find(disk, options)? else {
         return Ok(());
     };
+    let taken = write_store(&directory, roots, disk, options);
+    remove_drafts();
+    taken
+}
+
+fn write_store(
+    directory: &EtcdDirectory,
+    roots: &Roots,
+    disk: &mut RealDisk,
+    options: &Options,
+) -> Result<(), StartError> {
     let began = Instant::now();
     let path = roots.locate(&directory.database);
     tracing::info!(
@@ -42,21 +56,25 @@ pub(crate) fn take_over(
         "cluster-id" = %directory.identity.cluster,
         "taking over the data directory of etcd"
     );
-    check_space(roots, disk, &directory)?;
+    check_space(roots, disk, directory)?;
     let source = Database::open(&path, began).map_err(|error| StartError::Access {
         path: path.clone(),
         error,
     })?;
-    let values = roots.data_dir.join("takeover.values.tmp");
-    let scratch = ScratchFile::create(&values).map_err(|error| StartError::Write {
-        what: "data",
-        path: values,
-        error,
-    })?;
+    let (drafts, syncs) = (FilePath::new(DRAFTS_DIR), LateSyncs::default());
+    disk.run(vec![DiskOp::CreateDir {
+        path: drafts.clone(),
+    }])?;
+    let scratch =
+        ScratchFile::staged(roots, drafts, &syncs).map_err(|error| StartError::Write {
+            what: "data",
+            path: roots.data_dir.join(DRAFTS_DIR),
+            error,
+        })?;
     let mut state = directory.state(source, options, Box::new(scratch))?;
     let revision = state.revision();
     tracing::info!(revision = revision.get(), "writing the store");
-    let written = write_files(directory.takeover(&mut state, options), disk);
+    let written = write_files(directory.takeover(&mut state, options), &syncs, disk);
     if let Err(error) = written {
         // The first error is the one to report.
         let _ = disk.run(vec![DiskOp::RemoveDir {
@@ -79,7 +97,8 @@ fn check_space(
     disk: &RealDisk,
     directory: &EtcdDirectory,
 ) -> Result<(), StartError> {
-    let needed_bytes = directory.database_bytes * COPIES;
+    // The values take less than the database. Index and tables repeat the keys.
+    let needed_bytes = directory.database_bytes + directory.database_bytes / 4;
     let free_bytes = disk.space(&directory.database)?.free_bytes;
     if free_bytes >= needed_bytes {
         return Ok(());

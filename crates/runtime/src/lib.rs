@@ -40,7 +40,7 @@ mod waiter;
 mod write;
 
 pub use data_dir::{StartError, has_log};
-pub use disk::remove_large_file;
+pub use disk::{raise_descriptor_limit, remove_large_file};
 pub use metrics::{DiskMetrics, Metrics, Timer};
 pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, start};
 pub use options::Options;
@@ -49,7 +49,7 @@ pub use peers::{
     ttl_or_zero,
 };
 pub use reads::{LongRangeResponse, OpenedRange, RangeStream, Watches};
-pub use restore::{RestoreError, RestoreTarget};
+pub use restore::{Restore, RestoreError, RestoreTarget};
 pub use snapshot::SnapshotStream;
 pub use steps::{Steps, with_steps};
 pub use tenet_member::{

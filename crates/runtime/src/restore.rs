@@ -3,15 +3,18 @@
 //! The directory appears complete or not at all: everything is written under a temporary name,
 //! synced, and renamed at the end. A WAL in a directory of its own (`--wal-dir`) is renamed first:
 //! a start rejects a WAL without the rest, but would take the rest without a WAL for a new member.
+//!
+//! A restore holds the lock of the data directory, like a member. So the next one may remove what a killed one
+//! has left.
 
-use crate::disk::{RealDisk, Roots, ScratchFile, uninterrupted};
+use crate::disk::{LateSyncs, RealDisk, Roots, ScratchFile, ignore_missing, uninterrupted};
 use crate::metrics::DiskMetrics;
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tenet_base::disk::{DiskError, Scratch};
+use tenet_base::disk::{DiskError, FilePath, Scratch};
 use tenet_member::{Abandoned, JobResult, KeeperError, NewCluster, NewDirectory};
 use tenet_state::State;
 
@@ -60,7 +63,7 @@ impl RestoreTarget {
         let in_use = || RestoreError::DataDirInUse(self.data_dir.clone());
         match uninterrupted(|| fs::read_dir(&self.data_dir)) {
             Ok(mut entries) => {
-                if entries.next().is_some() {
+                if !entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == UNFINISHED)) {
                     return Err(in_use());
                 }
             }
@@ -83,52 +86,111 @@ impl RestoreTarget {
         Some(Box::new(file))
     }
 
-    /// Writes the directory.
+    /// Writes the directory of a state that is complete already.
     ///
     /// # Errors
     /// If a directory is in use or the disk fails; then everything written is removed.
     pub fn write(&self, cluster: &NewCluster, state: &mut State) -> Result<(), RestoreError> {
+        self.begin()?.finish(cluster, state)
+    }
+
+    /// Creates and locks the data directory, so that values can be written while the snapshot is read.
+    ///
+    /// # Errors
+    /// If a directory is in use or cannot be created.
+    pub fn begin(&self) -> Result<Restore<'_>, RestoreError> {
         self.check()?;
-        let was_there = self.data_dir.exists();
-        let log_was_there = self.wal_dir.as_deref().is_some_and(Path::exists);
-        let written = self.write_unfinished(cluster, state);
-        if written.is_err() {
-            // Errors of the cleanup are ignored: the first error is the one to report.
-            let _ = fs::remove_dir_all(self.data_dir.join(UNFINISHED));
-            if !was_there {
-                let _ = fs::remove_dir(&self.data_dir);
-            }
-            if let Some(wal_dir) = &self.wal_dir {
-                remove_log(wal_dir, log_was_there);
-            }
+        let new_dirs = self.data_dir.ancestors().take_while(|dir| !dir.exists());
+        let new_dirs = new_dirs.collect();
+        make_private(&self.data_dir)?;
+        let restore = Restore {
+            target: self,
+            _lock: self.lock()?,
+            new_dirs,
+            roots: Roots {
+                data_dir: self.data_dir.join(UNFINISHED),
+                wal_dir: self.wal_dir.clone(),
+            },
+            syncs: LateSyncs::default(),
+        };
+        let unfinished = &restore.roots.data_dir;
+        ignore_missing(fs::remove_dir_all(unfinished)).map_err(at(unfinished))?;
+        make_private(unfinished)?;
+        Ok(restore)
+    }
+
+    fn lock(&self) -> Result<File, RestoreError> {
+        let dir = File::open(&self.data_dir).map_err(at(&self.data_dir))?;
+        let is_free = match uninterrupted(|| Ok(dir.try_lock()?)) {
+            Ok(()) => true,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
+            // On a file system without locks, a killed restore looks like a running one.
+            Err(_) => !self.data_dir.join(UNFINISHED).exists(),
+        };
+        let in_use = || RestoreError::DataDirInUse(self.data_dir.clone());
+        is_free.then_some(dir).ok_or_else(in_use)
+    }
+}
+
+/// A restore under way. If it is dropped unfinished, everything that it has written is removed.
+#[derive(Debug)]
+pub struct Restore<'a> {
+    target: &'a RestoreTarget,
+    /// The directories that it has created, the innermost first.
+    new_dirs: Vec<&'a Path>,
+    /// Where the files are until the end.
+    roots: Roots,
+    syncs: LateSyncs,
+    _lock: File,
+}
+
+impl Restore<'_> {
+    /// Space for the values of the state, from which [`Restore::finish`] need not copy them.
+    ///
+    /// # Errors
+    /// If nothing can be written.
+    pub fn scratch(&self) -> Result<Box<dyn Scratch>, RestoreError> {
+        let file = ScratchFile::staged(&self.roots, FilePath::new(""), &self.syncs);
+        Ok(Box::new(file.map_err(at(&self.roots.data_dir))?))
+    }
+
+    /// Writes the rest, and gives the directory its name.
+    ///
+    /// # Errors
+    /// If a directory is in use or the disk fails; then everything written is removed.
+    pub fn finish(self, cluster: &NewCluster, state: &mut State) -> Result<(), RestoreError> {
+        self.target.check()?;
+        let wal_dir = self.target.wal_dir.as_deref();
+        let log_was_there = wal_dir.is_some_and(Path::exists);
+        let written = self.write(cluster, state);
+        if let (Err(_), Some(wal_dir)) = (&written, wal_dir) {
+            remove_log(wal_dir, log_was_there);
         }
         written
     }
 
-    fn write_unfinished(
-        &self,
-        cluster: &NewCluster,
-        state: &mut State,
-    ) -> Result<(), RestoreError> {
-        let unfinished = self.data_dir.join(UNFINISHED);
-        make_private(&unfinished)?;
-        if let Some(parent) = self.wal_dir.as_deref().and_then(Path::parent) {
+    fn write(&self, cluster: &NewCluster, state: &mut State) -> Result<(), RestoreError> {
+        let RestoreTarget { data_dir, wal_dir } = self.target;
+        if let Some(parent) = wal_dir.as_deref().and_then(Path::parent) {
             make_private(parent)?;
         }
-        let roots = Roots {
-            data_dir: unfinished.clone(),
-            wal_dir: self.wal_dir.clone(),
-        };
-        let mut disk = RealDisk::new(roots, Arc::new(DiskMetrics::default()), true);
+        let mut disk = RealDisk::new(self.roots.clone(), Arc::new(DiskMetrics::default()), true);
         let directory = cluster.directory(state, tenet_wal::Options::default());
-        write_files(directory, &mut disk)?;
+        write_files(directory, &self.syncs, &mut disk)?;
         drop(disk);
-        let (from, to) = (unfinished.join(MEMBER), self.data_dir.join(MEMBER));
+        let (from, to) = (self.roots.data_dir.join(MEMBER), data_dir.join(MEMBER));
         fs::rename(&from, &to).map_err(at(&to))?;
-        sync_dir(&self.data_dir)?;
-        fs::remove_dir(&unfinished).map_err(at(&unfinished))?;
-        let parent = self.data_dir.parent().filter(|p| !p.as_os_str().is_empty());
+        sync_dir(data_dir)?;
+        let parent = data_dir.parent().filter(|p| !p.as_os_str().is_empty());
         sync_dir(parent.unwrap_or(Path::new(".")))
+    }
+}
+
+impl Drop for Restore<'_> {
+    fn drop(&mut self) {
+        // Errors are ignored: the first one is the one to report, and after a success these are not empty.
+        let _ = fs::remove_dir_all(&self.roots.data_dir);
+        let _ = self.new_dirs.iter().try_for_each(fs::remove_dir);
     }
 }
 
@@ -157,9 +219,10 @@ fn remove_log(dir: &Path, keep_dir: bool) {
     }
 }
 
-/// Runs the steps that write a data directory.
+/// Runs the steps that write a data directory, whose drafts are synced by `syncs`.
 pub(crate) fn write_files(
     directory: NewDirectory,
+    syncs: &LateSyncs,
     disk: &mut RealDisk,
 ) -> Result<(), RestoreError> {
     let NewDirectory {
@@ -168,6 +231,7 @@ pub(crate) fn write_files(
         flush,
         log,
     } = directory;
+    syncs.wait()?;
     disk.run(prepare)?;
     keeper.start(flush, disk)?;
     loop {
@@ -198,4 +262,86 @@ fn sync_dir(path: &Path) -> Result<(), RestoreError> {
 fn at(path: &Path) -> impl FnOnce(io::Error) -> RestoreError + use<> {
     let path = path.to_owned();
     move |error| RestoreError::Io { path, error }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::MetadataExt as _;
+    use tenet_member::Founder;
+    use tenet_state::{Config, Import};
+
+    fn target(dir: &Path) -> RestoreTarget {
+        RestoreTarget {
+            data_dir: dir.join("new/data"),
+            wal_dir: None,
+        }
+    }
+
+    /// Imports one key.
+    fn imported(restore: &Restore<'_>) -> (NewCluster, State) {
+        let founder = Founder {
+            name: "a".to_owned(),
+            peer_urls: vec!["http://localhost:2380".to_owned()],
+        };
+        let cluster = NewCluster::new(vec![founder], "a", "token").unwrap();
+        let config = Config {
+            member: cluster.identity().member,
+            min_lease_ttl_s: 0,
+            quota_bytes: 0,
+            learners_max: 1,
+        };
+        let mut import =
+            Import::new(config, cluster.store()).with_scratch(restore.scratch().unwrap());
+        let revision = b"\0\0\0\0\0\0\0\x02_\0\0\0\0\0\0\0\0";
+        let record = b"\x0a\x01k\x10\x02\x18\x02\x20\x01";
+        import.entry(b"key", revision, record).unwrap();
+        let state = import.finish(cluster.beginning());
+        (cluster, state)
+    }
+
+    fn inodes(dir: &Path) -> Vec<u64> {
+        let files = fs::read_dir(dir).unwrap();
+        Vec::from_iter(files.map(|file| file.unwrap().metadata().unwrap().ino()))
+    }
+
+    #[test]
+    fn the_file_that_the_import_has_written_becomes_one_of_the_store() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = target(dir.path());
+        let restore = target.begin().unwrap();
+        let (cluster, mut state) = imported(&restore);
+        let drafts = inodes(&target.data_dir.join(UNFINISHED));
+        restore.finish(&cluster, &mut state).unwrap();
+        assert!(inodes(&target.data_dir.join("member/store")).contains(&drafts[0]));
+        assert_eq!(inodes(&target.data_dir).len(), 1);
+    }
+
+    #[test]
+    fn a_draft_that_could_not_be_synced_ends_the_restore_and_leaves_nothing() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = target(dir.path());
+        let restore = target.begin().unwrap();
+        restore.syncs.fail();
+        let (cluster, mut state) = imported(&restore);
+        let error = restore.finish(&cluster, &mut state).unwrap_err();
+        assert!(error.to_string().starts_with("sync pipe"), "{error}");
+        assert!(inodes(dir.path()).is_empty());
+    }
+
+    #[test]
+    fn files_of_a_killed_restore_are_removed_and_those_of_a_running_one_stay() {
+        let dir = tempfile::tempdir().unwrap();
+        let target = target(dir.path());
+        let file = target.data_dir.join(UNFINISHED).join("0.draft");
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, "left").unwrap();
+        let running = target.begin().unwrap();
+        assert!(!file.exists());
+        fs::write(&file, "in use").unwrap();
+        assert!(matches!(target.begin(), Err(RestoreError::DataDirInUse(_))));
+        assert!(file.exists());
+        drop(running);
+        assert!(inodes(&target.data_dir).is_empty());
+    }
 }

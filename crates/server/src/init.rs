@@ -2,7 +2,7 @@
 //! file descriptor limit.
 
 use crate::log;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, getrlimit};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -38,7 +38,7 @@ fn notify_ready() -> io::Result<()> {
 
 /// Prepares the process for many connections, and starts its threads.
 pub(crate) fn runtime() -> Result<Runtime, String> {
-    raise_descriptor_limit();
+    tenet_runtime::raise_descriptor_limit();
     grow_descriptor_table();
     start(&mut Builder::new_multi_thread())
 }
@@ -63,20 +63,6 @@ fn start(builder: &mut Builder) -> Result<Runtime, String> {
 pub(crate) fn keep_pages_small() {
     // If this fails, the process only takes more memory.
     let _ = nix::sys::prctl::set_thp_disable(true);
-}
-
-/// Raises the file descriptor limit to its maximum, as Go programs do, since each connection needs
-/// one.
-fn raise_descriptor_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    // If this fails, the limit stays as it is. `connections_max` checks it.
-    let _ = setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: limit.maximum,
-            ..limit
-        },
-    );
 }
 
 /// Makes the kernel's table of descriptors large at once. It doubles when it is full, and in a process with

@@ -1,7 +1,6 @@
 //! `snapshot restore`: creates a data directory from a snapshot of etcd or Tenet.
 //!
-//! The whole snapshot is read and checked before anything is written, and the directory gets its
-//! final name only when it is complete.
+//! The directory gets its final name only when it is complete and the whole snapshot was checked.
 
 use std::path::{Path as FilePath, PathBuf};
 
@@ -68,7 +67,11 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
     target.check().map_err(|error| error.to_string())?;
     log(told("restoring snapshot", path, settings, &target));
     let file = SnapshotFile::open(path)?;
-    let read = || import::read(path, file.clone(), &cluster, target.scratch());
+    // Each file of the store takes two.
+    tenet_runtime::raise_descriptor_limit();
+    let restore = target.begin().map_err(|error| error.to_string())?;
+    let scratch = restore.scratch().map_err(|error| error.to_string())?;
+    let read = || import::read(path, file.clone(), &cluster, Some(scratch));
     let entries = match settings.bool(&SKIP_HASH_CHECK) {
         true => read(),
         false => file
@@ -84,8 +87,8 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
             .with("added-peer-is-learner", false));
     }
     let mut state = import::finish(path, entries?, &cluster, bump)?;
-    target
-        .write(&cluster, &mut state)
+    restore
+        .finish(&cluster, &mut state)
         .map_err(|error| error.to_string())?;
     log(told("restored snapshot", path, settings, &target));
     Ok(())

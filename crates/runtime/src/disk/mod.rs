@@ -9,6 +9,7 @@
 
 mod closer;
 mod cold_copy;
+mod late_syncs;
 mod pressure;
 mod scratch;
 mod segment;
@@ -17,9 +18,11 @@ mod system;
 mod view;
 
 pub use closer::remove_large_file;
+pub(crate) use late_syncs::LateSyncs;
 pub(crate) use pressure::LogPressure;
 pub(crate) use scratch::ScratchFile;
-pub(crate) use system::uninterrupted;
+pub use system::raise_descriptor_limit;
+pub(crate) use system::{ignore_missing, uninterrupted};
 
 use crate::metrics::DiskMetrics;
 use closer::ClosedLater;
@@ -34,7 +37,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use sync_steps::SyncSteps;
-use system::{create_dir, ignore_missing, lock, reserve};
+use system::{create_dir, lock, reserve};
 use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, DiskView, FilePath, Token};
 use tenet_base::limits::SPACE_AMPLE_BYTES;
 

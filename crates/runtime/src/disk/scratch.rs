@@ -2,7 +2,7 @@
 
 use super::closer::ClosedLater;
 use super::view::OpenFile;
-use super::{Roots, disk_error};
+use super::{LateSyncs, Roots, disk_error};
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::collections::VecDeque;
@@ -26,6 +26,8 @@ pub(crate) struct ScratchFile {
     is_synced: bool,
     /// Where drafts are written instead, until one fails.
     drafts: Option<Roots>,
+    /// For a store that does not exist yet: the directory of the drafts, and their syncs.
+    staged: Option<(FilePath, LateSyncs)>,
     /// The drafts that are left in the page cache, oldest first, with their bytes.
     cached: VecDeque<(Arc<OpenFile>, u64)>,
 }
@@ -44,6 +46,7 @@ impl ScratchFile {
             len_bytes: 0,
             is_synced: false,
             drafts: None,
+            staged: None,
             cached: VecDeque::new(),
         })
     }
@@ -56,6 +59,47 @@ impl ScratchFile {
             drafts: Some(roots),
             ..self
         }
+    }
+
+    /// For the first store of a member that is not running. Drafts go into `dir`, on the file system of that
+    /// store, and the caller must wait for `syncs` before it flushes.
+    ///
+    /// # Errors
+    /// If no file can be created there.
+    pub(crate) fn staged(roots: &Roots, dir: FilePath, syncs: &LateSyncs) -> io::Result<Self> {
+        let file = Self::create(&roots.locate(&dir.join("scratch")))?;
+        Ok(ScratchFile {
+            drafts: Some(roots.clone()),
+            staged: Some((dir, syncs.clone())),
+            ..file
+        })
+    }
+
+    /// Writes a draft and opens it for reading.
+    fn write_draft(
+        &self,
+        roots: &Roots,
+        path: &FilePath,
+        pieces: &[Bytes],
+    ) -> io::Result<ClosedLater> {
+        let full = roots.locate(path);
+        let writer = create_new(&full)?;
+        // Only for reading, so that closing it cannot shrink what has become a file of the store.
+        let reader = ClosedLater::with_name(File::open(&full)?, full.clone());
+        // The store takes it by a hard link, which not every file system has.
+        let link = full.with_extension(format!("link{DRAFT_ENDING}"));
+        fs::hard_link(full, &link)?;
+        fs::remove_file(link)?;
+        let mut len_bytes = 0;
+        for piece in pieces {
+            append(&writer, &mut len_bytes, piece, self.is_synced)?;
+        }
+        // No other descriptor would be told of an error once this one is closed.
+        match &self.staged {
+            Some((_, syncs)) => syncs.begin(path.clone(), writer),
+            None => writer.sync_data()?,
+        }
+        Ok(reader)
     }
 
     /// Drops the oldest drafts from the page cache until the rest has at most so many bytes.
@@ -93,12 +137,13 @@ impl Drafts for ScratchFile {
     ) -> Result<(FilePath, Arc<dyn FileReader>), DiskError> {
         let roots = self.drafts.take().expect("it has offered drafts");
         let number = NEXT_DRAFT.fetch_add(1, Ordering::Relaxed);
+        let dir = self.staged.as_ref().map_or(dir, |(dir, _)| dir);
         let path = dir.join(&format!("{number}{DRAFT_ENDING}"));
-        let file = write_draft(&roots.locate(&path), pieces).map_err(|error| {
+        let file = self.write_draft(&roots, &path, pieces).map_err(|error| {
             tracing::warn!(
                 %path,
                 %error,
-                "failed to write a received snapshot as files of the store; it will be copied, \
+                "failed to write values as files of the store; they will be copied, \
                  which needs twice the space"
             );
             disk_error("write", path.clone(), &error)
@@ -127,24 +172,6 @@ fn append(file: &File, len_bytes: &mut u64, bytes: &[u8], is_synced: bool) -> io
         file.sync_data()?;
     }
     Ok(())
-}
-
-/// Writes a draft and opens it for reading.
-fn write_draft(path: &Path, pieces: &[Bytes]) -> io::Result<ClosedLater> {
-    let writer = create_new(path)?;
-    // Only for reading, so that closing it cannot shrink what has become a file of the store.
-    let reader = ClosedLater::with_name(File::open(path)?, path.to_owned());
-    // The store takes it by a hard link, which not every file system has.
-    let link = path.with_extension(format!("link{DRAFT_ENDING}"));
-    fs::hard_link(path, &link)?;
-    fs::remove_file(link)?;
-    let mut len_bytes = 0;
-    for piece in pieces {
-        append(&writer, &mut len_bytes, piece, true)?;
-    }
-    // No other descriptor would be told of an error once this one is closed.
-    writer.sync_data()?;
-    Ok(reader)
 }
 
 #[cfg(test)]

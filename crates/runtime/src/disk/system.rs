@@ -3,6 +3,7 @@
 
 use bytes::{Bytes, BytesMut};
 use nix::fcntl::{FallocateFlags, FcntlArg, fallocate, fcntl};
+use rustix::process::{Resource, getrlimit, setrlimit};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
@@ -35,7 +36,7 @@ pub(super) fn fill(
     Ok(filled)
 }
 
-pub(super) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
+pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         other => other,
@@ -139,6 +140,15 @@ pub(super) fn read_past_cache(path: &Path, offset: u64, len: usize) -> io::Resul
     let bytes = buffer.freeze();
     let end = filled.min(skip + len).max(skip);
     Ok(Some(bytes.slice(aligned + skip..aligned + end)))
+}
+
+/// Raises the file descriptor limit to its maximum, as Go programs do: each connection and each file of the
+/// store needs one.
+pub fn raise_descriptor_limit() {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    // If this fails, the limit stays as it is.
+    let _ = setrlimit(Resource::Nofile, limit);
 }
 
 #[cfg(test)]
