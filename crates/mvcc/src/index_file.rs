@@ -18,8 +18,9 @@
 //! of the physical compaction.
 
 use crate::View;
-use crate::index::{Entry, KeyRef, Leaves};
+use crate::index::{Entry, Leaves, WholeLeaf};
 use bytes::Bytes;
+use tenet_base::key_head::common_len;
 use tenet_base::limits::CHECKPOINT_CHUNK_BYTES;
 use tenet_base::{Index, Term};
 use tenet_store::chunk::ChunkWriter;
@@ -95,28 +96,53 @@ impl IndexWriter {
 
     fn entries(&mut self) -> Bytes {
         let mut payload = Vec::with_capacity(CHECKPOINT_CHUNK_BYTES * 5 / 4);
-        let compacted = self.cut.compacted;
         let mut written: Vec<u8> = Vec::new();
         let mut looked = 0;
         while payload.len() < CHECKPOINT_CHUNK_BYTES && looked < STEP_ENTRIES {
-            let any = self.leaves.next(|key, entry, head| {
-                looked += 1;
-                self.found &= !head;
-                let newest = entry.main > compacted || !std::mem::replace(&mut self.found, true);
-                if newest && (entry.main >= compacted || !entry.tombstone) {
-                    put_entry(&mut payload, &mut written, key, entry);
-                    self.entries += 1;
-                }
-            });
-            if !any {
+            let Some(leaf) = self.leaves.next() else {
                 self.stage = Stage::End;
                 break;
-            }
+            };
+            looked += self.put_leaf(&leaf, &mut payload, &mut written);
         }
         if payload.is_empty() {
             return Bytes::new();
         }
         self.frames.frame(KIND_ENTRIES, &payload)
+    }
+
+    /// Appends what the compaction keeps of a leaf, and returns how many entries it has examined. `written` is
+    /// the last key in `payload`, before and after.
+    fn put_leaf(
+        &mut self,
+        leaf: &WholeLeaf,
+        payload: &mut Vec<u8>,
+        written: &mut Vec<u8>,
+    ) -> usize {
+        let (prefix, compacted) = (leaf.prefix(), self.cut.compacted);
+        let (mut last_rest, mut looked) = (None, 0);
+        leaf.for_each(|rest, entry, head| {
+            looked += 1;
+            self.found &= !head;
+            let newest = entry.main > compacted || !std::mem::replace(&mut self.found, true);
+            if !newest || (entry.main < compacted && entry.tombstone) {
+                return;
+            }
+            if let Some(last_rest) = last_rest.replace(rest) {
+                let common = common_len(last_rest, rest);
+                put_key(payload, prefix.len() + common, &rest[common..]);
+            } else {
+                let key = [prefix, rest].concat();
+                let shared = common_len(written, &key);
+                put_key(payload, shared, &key[shared..]);
+            }
+            put_numbers(payload, entry);
+            self.entries += 1;
+        });
+        if let Some(rest) = last_rest {
+            *written = [prefix, rest].concat();
+        }
+        looked
     }
 
     fn end(&mut self) -> Bytes {
@@ -138,33 +164,43 @@ impl Iterator for IndexWriter {
     }
 }
 
-/// Appends an index entry. `written` is the previous key, and then this one.
-fn put_entry(payload: &mut Vec<u8>, written: &mut Vec<u8>, key: KeyRef<'_>, entry: &Entry) {
-    let shared = key.common_with(written);
-    put_key(payload, key, shared);
-    put_numbers(payload, entry);
-    written.truncate(shared);
-    key.copy_part(shared..key.len(), written);
-}
-
-/// Appends the key of an entry, of which so many bytes are `shared` with the previous one.
-#[inline]
-pub(crate) fn put_key(payload: &mut Vec<u8>, key: KeyRef<'_>, shared: usize) {
-    varint::put(payload, shared as u64);
-    varint::put(payload, (key.len() - shared) as u64);
-    key.copy_part(shared..key.len(), payload);
+/// Appends the key of an entry: so many bytes that are `shared` with the previous one, and the `rest`.
+#[inline(always)]
+pub(crate) fn put_key(payload: &mut Vec<u8>, shared: usize, rest: &[u8]) {
+    put_varints(payload, [shared as u64, rest.len() as u64]);
+    match rest {
+        // Common in histories and among numbered keys, and much faster than a call.
+        [] => {}
+        [byte] => payload.push(*byte),
+        _ => payload.extend_from_slice(rest),
+    }
 }
 
 /// Appends what follows the key of an entry.
-#[inline]
+#[inline(always)]
 pub(crate) fn put_numbers(payload: &mut Vec<u8>, entry: &Entry) {
+    let sub = u64::from(entry.sub) << 1 | u64::from(entry.tombstone);
     varint::put(payload, entry.main as u64);
-    varint::put(
-        payload,
-        u64::from(entry.sub) << 1 | u64::from(entry.tombstone),
-    );
-    if !entry.tombstone {
-        varint::put(payload, (entry.main - entry.create) as u64);
-        varint::put(payload, entry.version as u64);
+    match entry.tombstone {
+        true => varint::put(payload, sub),
+        false => put_varints(
+            payload,
+            [
+                sub,
+                (entry.main - entry.create) as u64,
+                entry.version as u64,
+            ],
+        ),
+    }
+}
+
+/// Appends numbers, at once if each takes one byte.
+#[inline(always)]
+fn put_varints<const N: usize>(payload: &mut Vec<u8>, numbers: [u64; N]) {
+    if numbers.iter().fold(0, |bits, number| bits | number) < 0x80 {
+        return payload.extend_from_slice(&numbers.map(|number| number as u8));
+    }
+    for number in numbers {
+        varint::put(payload, number);
     }
 }

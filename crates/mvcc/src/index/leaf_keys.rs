@@ -179,7 +179,7 @@ impl<'a> Keys<'a> {
     }
 
     #[inline(always)]
-    fn prefix(self) -> &'a [u8] {
+    pub(super) fn prefix(self) -> &'a [u8] {
         &self.block[..self.border(0)]
     }
 

@@ -155,8 +155,10 @@ impl Twin {
             totals(&self.tree),
             (self.model.len() as u64, live, liveness_changed)
         );
-        let (mut leaves, mut all) = (Leaves::new(&self.tree), Vec::new());
-        while leaves.next(|_, entry, _| all.push(plain(entry))) {}
+        let mut all = Vec::new();
+        for leaf in Leaves::new(&self.tree) {
+            leaf.for_each(|_, entry, _| all.push(plain(entry)));
+        }
         assert!(all.iter().eq(self.model.values()));
         for _ in 0..12 {
             let (a, b) = (random_key(rng), random_key(rng));

@@ -108,29 +108,48 @@ impl Leaves {
             newest: tree.newest,
         }
     }
+}
 
-    /// Calls `see` with every entry of the next leaf, in order, with its key and whether it is the
-    /// key's head. Returns whether there was a leaf.
-    pub(crate) fn next(&mut self, mut see: impl FnMut(KeyRef<'_>, &Entry, bool)) -> bool {
-        while let Some(node) = self.rest.pop() {
-            match node {
+impl Iterator for Leaves {
+    type Item = WholeLeaf;
+
+    fn next(&mut self) -> Option<WholeLeaf> {
+        loop {
+            match self.rest.pop()? {
                 Node::Inner(inner) => {
                     let children = inner.children.iter().rev();
                     self.rest.extend(children.map(|child| child.node.clone()));
                 }
                 Node::Leaf(leaf) => {
-                    let leaf = leaf.as_of(self.newest);
-                    let mut before = leaf.key_number_before(0);
-                    for entry in leaf.entries().iter() {
-                        let head = before != Some(entry.key);
-                        before = Some(entry.key);
-                        see(leaf.keys().get(entry.key.into()), &entry, head);
+                    if let Some(Node::Leaf(next)) = self.rest.last() {
+                        next.prefetch();
                     }
-                    return true;
+                    return Some(WholeLeaf(leaf.as_of(self.newest).into_owned()));
                 }
             }
         }
-        false
+    }
+}
+
+/// A leaf that has the recent writes of its tree among its entries.
+pub(crate) struct WholeLeaf(Leaf);
+
+impl WholeLeaf {
+    /// What all its keys begin with.
+    pub(crate) fn prefix(&self) -> &[u8] {
+        self.0.keys().prefix()
+    }
+
+    /// Calls `see` with every entry in order, with the rest of its key and whether it is the key's head.
+    #[inline(always)]
+    pub(crate) fn for_each<'a>(&'a self, mut see: impl FnMut(&'a [u8], &Entry, bool)) {
+        let (keys, entries) = (self.0.keys(), self.0.entries());
+        let mut before = self.0.key_number_before(0);
+        for at in 0..entries.len() {
+            let entry = entries.at(at);
+            let head = before.replace(entry.key) != Some(entry.key);
+            see(keys.get(entry.key.into()).rest, &entry, head);
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! So encoded they take about as much memory as they will in the index. A run knows nothing of other entries.
 
 use super::entries::{EntryReader, take_key};
-use crate::index::{Entry, KeyRef, PREFETCH_KEYS_MAX};
+use crate::index::{Entry, PREFETCH_KEYS_MAX};
 use crate::index_file::{put_key, put_numbers};
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -42,7 +42,7 @@ impl Unsorted {
     #[inline]
     pub(super) fn push(&mut self, key: &[u8], entry: Entry) {
         let start = self.bytes.len();
-        put_key(&mut self.bytes, KeyRef::of(key), 0);
+        put_key(&mut self.bytes, 0, key);
         put_numbers(&mut self.bytes, &entry);
         let span = start..self.bytes.len();
         self.slots.push(Slot { digit: 0, span });
@@ -63,7 +63,8 @@ impl Unsorted {
                     starts.push(bytes.len());
                     (has_start, last) = (true, &[]);
                 }
-                put_key(&mut bytes, KeyRef::of(key), common_len(last, key));
+                let shared = common_len(last, key);
+                put_key(&mut bytes, shared, &key[shared..]);
                 bytes.extend_from_slice(numbers);
                 last = key;
             }
