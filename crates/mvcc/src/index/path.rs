@@ -51,10 +51,10 @@ impl Path {
         None
     }
 
-    /// This path, if it certainly leads to `key`.
+    /// This path or the one to the end of its leaf, if that certainly leads to `key`.
     #[inline(always)]
     pub(super) fn confirmed<'a>(self, root: &'a Child, key: &[u8]) -> Option<Located<'a>> {
-        let (path, end) = (self, self.end(root)?);
+        let end = self.end(root)?;
         let Node::Leaf(leaf) = &end.node else {
             return None;
         };
@@ -62,7 +62,32 @@ impl Path {
             Ok(number) => leaf.has_head(number, key),
             Err(above) => leaf.keys().has_gap_at(above, key),
         };
-        is_right.then_some(Located { path, end, leaf })
+        let path = match is_right {
+            true => self,
+            false => self.behind_last_key(root, leaf, key)?,
+        };
+        Some(Located { path, end, leaf })
+    }
+
+    /// The path to the end of its `leaf`, if `key` belongs there, as keys in ascending order do.
+    fn behind_last_key(mut self, root: &Child, leaf: &Leaf, key: &[u8]) -> Option<Path> {
+        let count = leaf.keys().len();
+        if leaf
+            .keys()
+            .get(count.checked_sub(1)?)
+            .cmp_bytes(key)
+            .is_ge()
+        {
+            return None;
+        }
+        let mut turns = self;
+        let right_seps = self.follow(root).filter_map(|child| match &child.node {
+            Node::Inner(inner) => inner.seps.get(turns.pop_front()?),
+            Node::Leaf(_) => None,
+        });
+        let is_below = right_seps.last().is_none_or(|sep| key < sep.key);
+        self.set_place(Err(count));
+        is_below.then_some(self)
     }
 
     /// Its last subtree, if the tree has that.

@@ -19,6 +19,7 @@
 use super::{Entry, LEAF_ENTRIES_MAX};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use tenet_base::key_head::head;
 use tenet_store::Rev;
 
 /// The words of a leaf. Unit tests use few, as they use small leaves.
@@ -203,7 +204,10 @@ impl Recent {
             return None;
         }
         let mut all = self.up_to(newest).new_keys();
-        let found = all.find(|new| new.position() == position && *new.rest() == *rest);
+        // Keys in ascending order have one position, but nearly always differ in their first word.
+        let word = head(rest).swap_bytes() << 8 | position as u64;
+        let found =
+            all.find(|new| new.tail[0].load(Ordering::Relaxed) == word && *new.rest() == *rest);
         found.map(|new| new.rev)
     }
 

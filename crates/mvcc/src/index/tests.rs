@@ -512,6 +512,30 @@ fn keys_in_order_fill_a_leaf_that_is_split_ahead_of_time() {
 }
 
 #[test]
+fn any_guess_is_confirmed_only_as_the_path_of_a_search() {
+    let (mut twin, mut rng) = (Twin::new(), SplitMix64::new(3));
+    let keys = Vec::from_iter((0..400).map(|_| random_key(&mut rng)));
+    for main in 2..700 {
+        let among = [5, 200][main as usize % 2];
+        twin.write(&keys[rng.below(among) as usize], Rev::new(main, 0), false);
+    }
+    let root = &twin.tree.root;
+    let searched = Vec::from_iter(keys.iter().map(|key| Path::to(root, key).unwrap()));
+    let mut behind_last = 0;
+    for (key, right) in keys.iter().zip(&searched) {
+        let is_behind_last = right.path.place() == Err(right.leaf.keys().len());
+        behind_last += usize::from(is_behind_last);
+        for guess in &searched {
+            match guess.path.confirmed(root, key) {
+                Some(found) => assert_eq!(found.path, right.path),
+                None => assert!(!is_behind_last || guess.leaf.address() != right.leaf.address()),
+            }
+        }
+    }
+    assert!(behind_last > 5, "{behind_last}");
+}
+
+#[test]
 fn keys_in_order_fill_leaves() {
     let mut tree = Tree::default();
     let count = 1_000;
