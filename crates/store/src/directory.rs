@@ -75,6 +75,12 @@ pub(crate) struct Directory {
 }
 
 impl End {
+    #[inline]
+    fn new(place: u32, tombstone: bool, crc: u32) -> End {
+        let end = place | if tombstone { TOMBSTONE } else { 0 };
+        End { end, crc }
+    }
+
     fn place(self) -> usize {
         (self.end & !TOMBSTONE) as usize
     }
@@ -87,7 +93,52 @@ fn span(ends: &[End], at: usize) -> Range<usize> {
     start..ends[at].place()
 }
 
+/// A record, relative to the one before it.
+pub(crate) struct Step {
+    /// The distance between their main revisions. That of the first record is from zero.
+    pub(crate) gap: u64,
+    pub(crate) sub: u32,
+    pub(crate) tombstone: bool,
+    pub(crate) len: u32,
+    pub(crate) crc: u32,
+}
+
 impl Directory {
+    /// The directory of so many records, of which `next` gives all but the first. `None` if it fails, if the
+    /// revisions do not ascend, or if no segment can hold them.
+    #[inline]
+    pub(crate) fn of_steps(
+        first: Step,
+        records: usize,
+        mut next: impl FnMut() -> Option<Step>,
+    ) -> Option<Directory> {
+        let (mut distance, mut sub, mut end) = (0u32, first.sub, first.len);
+        let mut ends = vec![End::new(end, first.tombstone, first.crc); records].into_boxed_slice();
+        let mut revs = Revs::default();
+        revs.push(0, distance, sub);
+        let mut is_dense = sub == 0;
+        for (slot, at) in ends.get_mut(1..)?.iter_mut().zip(1..) {
+            let step = next()?;
+            distance = distance.checked_add(u32::try_from(step.gap).ok()?)?;
+            end = end.checked_add(step.len)?;
+            *slot = End::new(end, step.tombstone, step.crc);
+            is_dense &= (step.gap, step.sub) == (1, 0);
+            if !is_dense {
+                sub = Some(step.sub).filter(|next| step.gap > 0 || *next > sub)?;
+                revs.push(at, distance, sub);
+            }
+        }
+        let first = Rev::new(i64::try_from(first.gap).ok()?, first.sub);
+        first.main.checked_add(distance.into())?;
+        (end as usize <= DATA_BYTES_MAX).then(|| Directory {
+            first,
+            span: u64::from(distance) + 1,
+            ends,
+            // The copy has no spare capacity.
+            revs: revs.clone(),
+        })
+    }
+
     pub(crate) fn first(&self) -> Rev {
         self.first
     }
@@ -126,6 +177,25 @@ impl Directory {
     #[inline]
     pub(crate) fn crc(&self, at: usize) -> u32 {
         self.ends[at].crc
+    }
+
+    /// A bit for each record that is `wanted`, by its revision, whether it is a tombstone, and its position.
+    #[inline]
+    pub(crate) fn select<E>(
+        &self,
+        wanted: impl Fn(Rev, bool, usize) -> Result<bool, E>,
+    ) -> Result<Vec<u64>, E> {
+        let words = self
+            .ends
+            .chunks(64)
+            .zip((0..).step_by(64))
+            .map(|(ends, first)| {
+                ends.iter().zip(first..).try_fold(0, |bits, (end, at)| {
+                    let is_wanted = wanted(self.rev(at), end.end & TOMBSTONE != 0, at)?;
+                    Ok(bits | u64::from(is_wanted) << (at % 64))
+                })
+            });
+        words.collect()
     }
 
     /// The position of the record at `rev`.
@@ -246,12 +316,8 @@ impl DirectoryBuilder {
                  finished before"
             );
         };
-        let tombstone = if tombstone { TOMBSTONE } else { 0 };
         self.revs.push(self.ends.len(), main, rev.sub);
-        self.ends.push(End {
-            end: end as u32 | tombstone,
-            crc,
-        });
+        self.ends.push(End::new(end as u32, tombstone, crc));
     }
 
     /// The position of the record at `rev`.
@@ -330,6 +396,58 @@ mod tests {
             }
             assert_eq!(directory.lower_bound(Rev::MAX), revs.len());
             assert_eq!(directory.lower_bound(Rev::MIN), 0);
+        }
+    }
+
+    /// Steps are a gap, a sub-revision and a length.
+    fn of_steps(steps: &[(u64, u32, u32)]) -> Option<Directory> {
+        let mut all = steps.iter().map(|&(gap, sub, len)| Step {
+            gap,
+            sub,
+            tombstone: len == 0,
+            len,
+            crc: !len,
+        });
+        Directory::of_steps(all.next()?, steps.len(), || all.next())
+    }
+
+    #[test]
+    fn steps_make_the_directory_of_the_builder_if_their_revisions_ascend() {
+        let mut rng = SplitMix64::new(8);
+        for _ in 0..3_000 {
+            let mut draw = |all: [u32; 4]| all[rng.below(4) as usize];
+            let steps = [(); 5].map(|()| {
+                (
+                    draw([0, 1, 1, 9]).into(),
+                    draw([0, 0, 1, 2]),
+                    draw([0, 1, 2, 3]),
+                )
+            });
+            let (mut builder, mut main) = (DirectoryBuilder::default(), 0);
+            let revs = steps.map(|(gap, sub, len): (u64, _, _)| {
+                main += gap as i64;
+                let rev = Rev::new(main, sub);
+                builder.push(rev, len == 0, builder.end() + len as usize, !len);
+                rev
+            });
+            let expected = builder
+                .cut()
+                .filter(|_| revs.is_sorted_by(|one, next| one < next));
+            assert_eq!(format!("{:?}", of_steps(&steps)), format!("{expected:?}"));
+        }
+    }
+
+    #[test]
+    fn steps_that_no_segment_can_hold_are_rejected() {
+        for steps in [
+            &[(1 << 63, 0, 0)][..],
+            &[(i64::MAX as u64, 0, 0), (1, 0, 0)],
+            &[(2, 0, 0), (1 << 32, 1, 0)],
+            &[(2, 0, 0), (1 << 31, 0, 0), (1 << 31, 0, 0)],
+            &[(2, 0, TOMBSTONE)],
+            &[(2, 0, 2), (1, 0, u32::MAX)],
+        ] {
+            assert!(of_steps(steps).is_none(), "{steps:?}");
         }
     }
 

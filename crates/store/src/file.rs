@@ -12,7 +12,7 @@
 //! covered by a checksum, records by their own in the directory. A file never changes once it is
 //! complete.
 
-use crate::directory::{DATA_BYTES_MAX, Directory, DirectoryBuilder};
+use crate::directory::{Directory, DirectoryBuilder, Step};
 use crate::segment::Record;
 use crate::{ReadError, Rev, varint};
 use bytes::{BufMut as _, Bytes, BytesMut};
@@ -327,25 +327,24 @@ fn decode_directory(mut encoded: &[u8], records: u64, data_bytes: u64) -> Option
     if records > encoded.len() / 7 {
         return None;
     }
-    let mut builder = DirectoryBuilder::with_capacity(records);
-    let (mut main, mut last) = (0i64, None);
-    let mut end = 0u64;
-    for _ in 0..records {
-        main = main.checked_add(i64::try_from(varint::take(&mut encoded)?).ok()?)?;
-        let sub = varint::take(&mut encoded)?;
-        end = end.checked_add(varint::take(&mut encoded)?)?;
-        let (crc, rest) = encoded.split_first_chunk::<4>()?;
-        encoded = rest;
-        let rev = Rev::new(main, u32::try_from(sub >> 1).ok()?);
-        let fits = end <= data_bytes.min(DATA_BYTES_MAX as u64);
-        if !fits || last.is_some_and(|last| rev <= last) || !builder.reaches(main) {
-            return None;
-        }
-        builder.push(rev, sub & 1 != 0, end as usize, u32::from_le_bytes(*crc));
-        last = Some(rev);
-    }
-    let whole = encoded.is_empty() && end == data_bytes;
-    builder.cut().filter(|_| whole)
+    let first = take_step(&mut encoded)?;
+    let directory = Directory::of_steps(first, records, || take_step(&mut encoded))?;
+    (encoded.is_empty() && directory.data_bytes() as u64 == data_bytes).then_some(directory)
+}
+
+#[inline(always)]
+fn take_step(encoded: &mut &[u8]) -> Option<Step> {
+    let (gap, sub) = (varint::take(encoded)?, varint::take(encoded)?);
+    let len = u32::try_from(varint::take(encoded)?).ok()?;
+    let (crc, rest) = encoded.split_first_chunk()?;
+    *encoded = rest;
+    Some(Step {
+        gap,
+        sub: u32::try_from(sub >> 1).ok()?,
+        tombstone: sub & 1 != 0,
+        len,
+        crc: u32::from_le_bytes(*crc),
+    })
 }
 
 /// Writes a side file: one with opaque bytes, beside the segments.

@@ -10,15 +10,12 @@ pub struct RecordSet {
 }
 
 impl RecordSet {
-    /// Adds the next segment, which has `len` records, with the slots that are `wanted`.
-    #[inline]
-    pub(crate) fn push_segment(&mut self, len: usize, mut wanted: impl FnMut(usize) -> bool) {
-        let mut words = vec![0; len.div_ceil(64)];
-        for (word, first) in words.iter_mut().zip((0..len).step_by(64)) {
-            let slots = first..len.min(first + 64);
-            *word = slots.fold(0, |bits, at| bits | u64::from(wanted(at)) << (at % 64));
-            self.len += word.count_ones() as usize;
-        }
+    /// Adds the next segment, with a bit for each of its slots.
+    pub(crate) fn push_segment(&mut self, words: Vec<u64>) {
+        self.len += words
+            .iter()
+            .map(|word| word.count_ones() as usize)
+            .sum::<usize>();
         self.segments.push(words);
     }
 

@@ -4,6 +4,7 @@ use crate::segment::{Block, Place, Record, RecordInfo, Segment};
 use crate::{ReadError, ReadMode, RecordSet, Records, Rev};
 use bytes::Bytes;
 use std::sync::Arc;
+use tenet_base::cores::{Cores, map_in_order};
 
 /// The first and the largest read of a scan. The first is small, since often only a few records are
 /// needed.
@@ -159,20 +160,33 @@ impl View {
         }
     }
 
-    /// The records that are `wanted`. It is asked for all, oldest first, with the revision, whether it is a
-    /// tombstone, and the place. That is faster than [`View::scan_infos`].
+    /// The records that are `wanted`. It is asked for all, on any of the `cores`, with the revision, whether it
+    /// is a tombstone, and the place. That is faster than [`View::scan_infos`].
+    ///
+    /// # Errors
+    /// That of `wanted` for the oldest record.
     #[inline]
-    pub fn select(&self, mut wanted: impl FnMut(Rev, bool, Place) -> bool) -> RecordSet {
+    pub fn select<E: Send>(
+        &self,
+        cores: &dyn Cores,
+        wanted: impl Fn(Rev, bool, Place) -> Result<bool, E> + Sync,
+    ) -> Result<RecordSet, E> {
+        let segments = self.sealed.iter().chain(&*self.tail).zip(0..);
+        let select = |(placed, segment): (&Placed, u32)| {
+            let place = |at| Place {
+                segment,
+                slot: at as u32,
+            };
+            placed
+                .segment
+                .directory()
+                .select(|rev, tombstone, at| wanted(rev, tombstone, place(at)))
+        };
         let mut set = RecordSet::default();
-        for (placed, segment) in self.sealed.iter().chain(&*self.tail).zip(0..) {
-            let directory = placed.segment.directory();
-            set.push_segment(directory.len(), |at| {
-                let slot = at as u32;
-                let place = Place { segment, slot };
-                wanted(directory.rev(at), directory.is_tombstone(at), place)
-            });
-        }
-        set
+        map_in_order(cores, segments, select, |words| {
+            words.map(|words| set.push_segment(words))
+        })?;
+        Ok(set)
     }
 
     /// The bytes of all records from `from` on.

@@ -36,11 +36,11 @@ impl<'a> IndexFile<'a> {
         })
     }
 
-    /// Builds the index of a store with so many `records`, from the file and the `runs` of those behind it. Also
+    /// Builds the index of a store with so many `records`, from the file and the `runs` of those `behind` it. Also
     /// returns the records that this index names.
     pub(super) fn merge(
         self,
-        runs: &[Run],
+        (runs, behind): (&[Run], u64),
         view: &View,
         records: u64,
     ) -> Result<(Tree, RecordSet), ReadError> {
@@ -63,7 +63,9 @@ impl<'a> IndexFile<'a> {
                         let appended = all.append(built).map_err(unordered);
                         appended.and_then(|()| named.add(&names))
                     }
-                    Body::End { entries } if entries == named.entries() => named.check(),
+                    Body::End { entries } if entries == named.entries() => {
+                        named.check(behind, disk.cores())
+                    }
                     Body::End { entries } => Err(format!(
                         "the end says {entries} entries, but there are {}",
                         named.entries()

@@ -55,7 +55,7 @@ impl Mvcc {
             cut_revision: cut.revision.get(),
         }
         .runs(disk.cores())?;
-        let (tree, live) = file.merge(&runs, &view, records)?;
+        let (tree, live) = file.merge((&runs, behind_index), &view, records)?;
         assert_eq!(
             tree.entries(),
             live.len() as u64,

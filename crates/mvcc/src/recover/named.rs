@@ -4,6 +4,7 @@
 //! are the first change of a recent revision. These are only marked, by their revision, and are
 //! compared with the records in one pass at the end.
 
+use tenet_base::cores::Cores;
 use tenet_store::{Place, RecordSet, Rev, View};
 
 /// Revisions that can be marked, for each record of the store. So marks take at most two bytes for it.
@@ -159,13 +160,12 @@ impl<'a> Named<'a> {
         Ok(())
     }
 
-    /// Compares all that was added with the records.
-    pub(super) fn check(&mut self) -> Result<(), String> {
-        let (numbering, mut wrong, mut behind) = (self.numbering, None, 0);
-        self.found = numbering.view.select(|rev, tombstone, place| {
+    /// Compares all that was added with the records, of which so many are `behind` the index.
+    pub(super) fn check(&mut self, behind: u64, cores: &dyn Cores) -> Result<(), String> {
+        let numbering = self.numbering;
+        let found = numbering.view.select(cores, |rev, tombstone, place| {
             if rev.main > numbering.newest {
-                behind += 1;
-                return true;
+                return Ok(true);
             }
             let [is_named, as_tombstone] = match numbering.number_of(rev) {
                 Some(at) => [
@@ -177,14 +177,12 @@ impl<'a> Named<'a> {
                     self.found_tombstones.contains(place),
                 ],
             };
-            if as_tombstone != tombstone && is_named {
-                wrong.get_or_insert(rev);
+            match as_tombstone != tombstone && is_named {
+                true => Err(rev),
+                false => Ok(is_named),
             }
-            is_named
         });
-        if let Some(rev) = wrong {
-            return Err(mismatch(rev));
-        }
+        self.found = found.map_err(mismatch)?;
         // No two entries name the same record, so the count tells whether each has one.
         if self.found.len() as u64 == self.entries + behind {
             return Ok(());
@@ -213,6 +211,7 @@ fn lacking(rev: Rev) -> String {
 mod tests {
     use super::*;
     use tenet_base::Rng as _;
+    use tenet_base::cores::OneCore;
     use tenet_base::world::SplitMix64;
     use tenet_store::Store;
 
@@ -252,7 +251,7 @@ mod tests {
                 }
                 named.add(&names)
             });
-            assert_eq!(added.and_then(|()| named.check()), expected);
+            assert_eq!(added.and_then(|()| named.check(0, &OneCore)), expected);
             if expected.is_ok() {
                 let found = named.into_records();
                 let has = |(rev, _): &(Rev, bool)| found.contains(view.info(*rev).unwrap().place);
