@@ -1,8 +1,9 @@
 //! Decides when the records behind the index file cost a start more than a new file is worth.
 
 use tenet_base::limits::{
-    STORE_BYTES_BEHIND_INDEX_MIN, STORE_BYTES_BEHIND_INDEX_PER_BYTE,
-    STORE_BYTES_BEHIND_INDEX_PER_ENTRY, STORE_RECORDS_BEHIND_INDEX_MIN,
+    STOP_INDEX_ENTRIES_MAX, STOP_RECORDS_BEHIND_INDEX_MIN, STORE_BYTES_BEHIND_INDEX_MIN,
+    STORE_BYTES_BEHIND_INDEX_PER_BYTE, STORE_BYTES_BEHIND_INDEX_PER_ENTRY,
+    STORE_RECORDS_BEHIND_INDEX_MIN,
 };
 use tenet_mvcc::Mvcc;
 
@@ -33,11 +34,34 @@ impl Backlog {
             || self.bytes >= self.index_entries * STORE_BYTES_BEHIND_INDEX_PER_ENTRY;
         is_large && is_large_share
     }
+
+    /// Whether a stop should wait for a new file.
+    pub(crate) fn is_worth_a_later_stop(&self) -> bool {
+        self.records >= STOP_RECORDS_BEHIND_INDEX_MIN
+            && self.index_entries <= STOP_INDEX_ENTRIES_MAX
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stop_waits_only_for_a_small_index_that_lacks_many_records() {
+        for (index_entries, records, waits) in [
+            (50_000, 9_999, false),
+            (50_000, 10_000, true),
+            (10_000_000, 2_000_000, false),
+        ] {
+            let backlog = Backlog {
+                records,
+                bytes: records * 100,
+                index_entries,
+                index_file_bytes: index_entries * 10,
+            };
+            assert_eq!(backlog.is_worth_a_later_stop(), waits);
+        }
+    }
 
     #[test]
     fn the_index_is_due_after_many_records_or_many_bytes() {

@@ -341,6 +341,12 @@ impl State {
             || self.store().wants_flush()
     }
 
+    /// Whether the last flush of a member that stops should write the index.
+    #[must_use]
+    pub fn wants_index_at_stop(&self) -> bool {
+        Backlog::of(&self.mvcc).is_worth_a_later_stop()
+    }
+
     /// How much space the keys take.
     #[must_use]
     pub fn size(&self) -> Size {

@@ -148,8 +148,7 @@ impl<W: Waiter> Applier<W> {
             && !self.jobs_wait
             && !self.installation.is_under_way();
         let changed = self.applied > self.flushed;
-        let behind = self.state.store().appended_since_index();
-        let with_index = behind >= limits::STORE_RECORDS_BEHIND_INDEX_MIN / 10;
+        let with_index = self.state.wants_index_at_stop();
         (idle && changed).then(|| self.flush(with_index))
     }
 }
