@@ -61,7 +61,7 @@ usage: cargo xtask compare [options]
                   users, json, costs, tracing, pgo, threads, leased-keys, costly-writes, queues,
                   recovery, others or bare-disk; lists, store, short, many, stalls, threads,
                   leased-keys, recovery and costly-writes need root, for cgroups and cold files,
-                  stalls 40 GB of disk, recovery 20 GB (14 stay in target/compare/inputs),
+                  stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
                   bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
                   `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept

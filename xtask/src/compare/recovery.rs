@@ -11,41 +11,76 @@ use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, End, Kind, Server};
 use super::slow_disk::{CLOUD_DISK, with_slow_disk};
-use super::store::{FIRST_KEY, Space, found, start_again};
+use super::store::{FIRST_KEY, Space, found};
 use super::watched::{Memory, forget_files};
 use crate::Failure;
 use crate::repo::Repo;
 
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
-Each start follows `kill -9`, with an empty page cache.
-The stores with 10 million keys are the same files for all. They were killed at their worst moment, just before the next [flush with index](store-format.md#jobs): after 580,000 random overwrites of 1 kB, or 2.4 million of 76 bytes.
-For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, and then starts on one core with the cloud's disk of [lists](#lists). That is nearly the worst moment for a commit that writes its index only after 100,000 records, and any moment for one that counts their bytes.
+The page cache is empty before each start, but for the one that follows the restore.
+The stores with millions of keys are the same files for all. Their keys were overwritten at random until the index was written. They were killed with `kill -9` near their worst moment, before the next [flush with index](store-format.md#jobs): 580,000 overwrites of 1 kB later, 2.4 million of 76 bytes, or 480,000 of one key.
+The cloud's disk is that of [lists](#lists), and comes with one core.
+For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, is killed, and starts with that disk.
 The snapshot is one file for all, made by Tenet: a million puts of 500 bytes to random keys. Its restore and the start have both cores. Then a learner joins that member, on one of these cores.
-`etcdutl` copies the file, and etcd builds its index at the start. Tenet's restore builds the index, and writes each value twice.
+`etcdutl` copies the file, and etcd builds its index at the start. Tenet's restore builds the index.
+The directory of etcd has a million keys of 1 kB, and was made by `tenet util migrate`. Tenet [takes it over](from-etcd.md), and etcd just starts, both on two cores.
 
 ";
 
 const INPUTS: &str = "target/compare/inputs";
+/// Puts between two looks at the index.
+const STEP_PUTS: u64 = 20_000;
 
-/// The bytes of a value, the overwrites for 1,000 keys, and the scenarios for one core and for two.
-const LARGE_STORES: [(u64, u64, [&str; 2]); 2] = [
-    (
-        1_000,
-        58,
-        [
-            "10 million keys of 1 kB, one core",
-            "10 million keys of 1 kB, two cores",
+/// A store that was killed long after it had written its index.
+struct LargeStore {
+    keys: u64,
+    value_bytes: u64,
+    overwrites_per_mille: u64,
+    /// How many of the keys these are drawn from, at most.
+    overwritten_keys: u64,
+    scenarios: &'static [(&'static str, Machine)],
+}
+
+#[derive(Clone, Copy)]
+enum Machine {
+    OneCore,
+    TwoCores,
+    CloudDisk,
+}
+
+const LARGE_STORES: [LargeStore; 3] = [
+    LargeStore {
+        keys: 10_000_000,
+        value_bytes: 1_000,
+        overwrites_per_mille: 58,
+        overwritten_keys: u64::MAX,
+        scenarios: &[
+            ("10 million keys of 1 kB, one core", Machine::OneCore),
+            ("10 million keys of 1 kB, two cores", Machine::TwoCores),
+            ("10 million keys of 1 kB, cloud's disk", Machine::CloudDisk),
         ],
-    ),
-    (
-        76,
-        240,
-        [
-            "10 million keys of 76 bytes, one core",
-            "10 million keys of 76 bytes, two cores",
+    },
+    LargeStore {
+        keys: 10_000_000,
+        value_bytes: 76,
+        overwrites_per_mille: 240,
+        overwritten_keys: u64::MAX,
+        scenarios: &[
+            ("10 million keys of 76 bytes, one core", Machine::OneCore),
+            ("10 million keys of 76 bytes, two cores", Machine::TwoCores),
         ],
-    ),
+    },
+    LargeStore {
+        keys: 2_000_000,
+        value_bytes: 8,
+        overwrites_per_mille: 240,
+        overwritten_keys: 1,
+        scenarios: &[(
+            "start with 2 million keys and a hot one, one core",
+            Machine::OneCore,
+        )],
+    },
 ];
 
 struct Setup<'a> {
@@ -67,15 +102,22 @@ pub(super) fn recovery(
     };
     let mut all = Vec::new();
     if contender.kind != Kind::Etcd {
-        for (value_bytes, overwrites, scenarios) in LARGE_STORES {
-            let store = setup.large_store(value_bytes, overwrites)?;
-            for (scenario, has_both_cores) in scenarios.into_iter().zip([false, true]) {
-                all.push(found(scenario, setup.start_on(&store, has_both_cores)?));
+        for store in &LARGE_STORES {
+            let input = setup.large_store(store)?;
+            for &(scenario, machine) in store.scenarios {
+                all.push(found(scenario, setup.start_on(&input, machine)?));
             }
         }
+        let stopped = setup.stop_on(&setup.large_store(&LARGE_STORES[0])?)?;
+        all.push(found(
+            "stop with 10 million keys of 1 kB, one core",
+            stopped,
+        ));
     }
     all.push(found("start with long values", setup.long_values()?));
     all.extend(setup.restore_and_join()?);
+    let started = setup.start_on(&setup.directory_of_etcd()?, Machine::TwoCores)?;
+    all.push(found("first start on a directory of etcd", started));
     Ok(all)
 }
 
@@ -99,17 +141,39 @@ impl Setup<'_> {
         Ok(path)
     }
 
-    fn large_store(&self, value_bytes: u64, overwrites: u64) -> Result<String, Failure> {
-        let bench = self.bench;
-        let space = Space::new(bench.keys(10_000_000), value_bytes);
+    fn large_store(&self, store: &LargeStore) -> Result<String, Failure> {
+        let (bench, value_bytes) = (self.bench, store.value_bytes);
+        let space = Space::new(bench.keys(store.keys), value_bytes);
+        let overwritten = Space::new(space.keys.min(store.overwritten_keys), value_bytes);
         self.input(&format!("{}-of-{value_bytes}", space.keys), |server| {
             space.put_all(server, bench, "sequential")?;
-            bench.settle();
-            // A clean stop writes the index.
-            start_again(server, bench, End::Stop)?;
-            space.put(server, bench, "random", space.keys * overwrites / 1_000)?;
+            // A new store has revision 1.
+            let mut revision = 1 + space.keys;
+            while index_revision(server)? < space.keys {
+                overwritten.put(server, bench, "random", STEP_PUTS)?;
+                revision += STEP_PUTS;
+            }
+            let last = index_revision(server)? + space.keys * store.overwrites_per_mille / 1_000;
+            overwritten.put(
+                server,
+                bench,
+                "random",
+                last.saturating_sub(revision).max(1),
+            )?;
             bench.settle();
             server.end(End::Kill);
+            Ok(text(&server.data()))
+        })
+    }
+
+    fn directory_of_etcd(&self) -> Result<String, Failure> {
+        let space = Space::new(self.bench.keys(10_000_000) / 10, 1_000);
+        self.input(&format!("{}-of-etcd", space.keys), |server| {
+            space.put_all(server, self.bench, "sequential")?;
+            server.end(End::Stop);
+            let folder = text(&server.data().with_file_name(""));
+            let words = ["util", "migrate", "--to=etcd-3.7", "--data-dir", &folder];
+            self.run(self.bench.tenet().program(), &words)?;
             Ok(text(&server.data()))
         })
     }
@@ -122,18 +186,46 @@ impl Setup<'_> {
         Ok(server)
     }
 
-    fn start_on(&self, input: &str, has_both_cores: bool) -> Result<Value, Failure> {
-        let mut server = self.empty_server()?;
+    fn start_on(&self, input: &str, machine: Machine) -> Result<Value, Failure> {
+        self.cold_start(self.server_with(input)?, machine)
+    }
+
+    fn stop_on(&self, input: &str) -> Result<Value, Failure> {
+        let mut server = self.server_with(input)?;
+        self.first_answer(&mut server, Instant::now())?;
+        self.bench.settle();
+        let began = Instant::now();
+        server.end(End::Stop);
+        Ok(json!({ "stop_s": began.elapsed().as_secs_f64() }))
+    }
+
+    /// A server that is not running and has a copy of an input.
+    fn server_with(&self, input: &str) -> Result<Server, Failure> {
+        let server = self.empty_server()?;
         let data = text(&server.data());
-        // Files of the store never change, so links will do.
         self.run("mkdir", &[&data])?;
-        self.run("cp", &["-al", &format!("{input}/store"), &data])?;
-        self.run("cp", &["-a", &format!("{input}/wal"), &data])?;
-        if has_both_cores {
+        // Files of the store never change, so links will do.
+        for (part, how) in [("store", "-al"), ("wal", "-a"), ("snap", "-a")] {
+            let part = format!("{input}/{part}");
+            if self.repo.path(&part).exists() {
+                self.run("cp", &[how, &part, &data])?;
+            }
+        }
+        Ok(server)
+    }
+
+    fn cold_start(&self, mut server: Server, machine: Machine) -> Result<Value, Failure> {
+        if let Machine::TwoCores = machine {
             server.allow_both_cores();
         }
         forget_files()?;
-        let findings = self.first_answer(&mut server, Instant::now());
+        let data = server.data();
+        let mut start = || self.first_answer(&mut server, Instant::now());
+        let findings = match machine {
+            // The server inherits the limits.
+            Machine::CloudDisk => with_slow_disk(std::process::id(), &data, &CLOUD_DISK, start),
+            _ => start(),
+        };
         server.end(End::Kill);
         findings
     }
@@ -160,11 +252,7 @@ impl Setup<'_> {
         space.put(&server, self.bench, "sequential", 5 * space.keys)?;
         self.bench.settle();
         server.end(End::Kill);
-        forget_files()?;
-        // The server inherits the limits.
-        with_slow_disk(std::process::id(), &server.data(), &CLOUD_DISK, || {
-            self.first_answer(&mut server, Instant::now())
-        })
+        self.cold_start(server, Machine::CloudDisk)
     }
 
     fn snapshot(&self) -> Result<String, Failure> {
@@ -204,6 +292,21 @@ impl Setup<'_> {
             found("a new member catches up", joined),
         ])
     }
+}
+
+/// The revision of the durable index; zero before the first flush.
+fn index_revision(server: &Server) -> Result<u64, Failure> {
+    /// Its offset in the manifest.
+    const OFFSET: usize = 112;
+    let path = server.data().join("store/MANIFEST");
+    if !path.exists() {
+        return Ok(0);
+    }
+    let manifest = std::fs::read(&path).unwrap_or_default();
+    let bytes = manifest.get(OFFSET..).and_then(<[u8]>::first_chunk);
+    let bytes = bytes.filter(|_| manifest.starts_with(b"TENETMF\x02"));
+    let unknown = || Failure::Text(format!("{} is no manifest of version 2", text(&path)));
+    bytes.copied().map(u64::from_le_bytes).ok_or_else(unknown)
 }
 
 fn text(path: &Path) -> String {

@@ -121,6 +121,7 @@ const CALM_P999: Figure = Figure {
     scale: 1e-3,
 };
 const WORK: Figure = finding("the work takes, s", "/findings/work_s");
+const STOP: Figure = finding("from SIGTERM to the exit, s", "/findings/stop_s");
 const RESTORE: Figure = finding("the restore alone, s", "/findings/work_s");
 
 const APPLIER: Figure = finding("applier, us per operation", "/findings/applier");
@@ -146,6 +147,8 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.starts_with("all keys") => &[MEMORY_PEAK, CGROUP_PEAK, WRITTEN],
         scenario if scenario.starts_with("start") => &[START],
         scenario if scenario.starts_with("10 million keys") => &[START, MEMORY_PEAK],
+        scenario if scenario.starts_with("stop") => &[STOP],
+        scenario if scenario.starts_with("first start") => &[START, MEMORY_PEAK],
         scenario if scenario.starts_with("restore of") => &[RESTORE, START],
         scenario if scenario.starts_with("a new member") => &[WORK],
         scenario if scenario.starts_with("list of keys") => &[CPU, P50],
