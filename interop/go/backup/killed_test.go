@@ -63,7 +63,39 @@ func TestATakeoverIsKilledAtEachStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		whole(t, folder, want)
+		if exists(folder, "data/member/takeover.tmp") {
+			t.Error("the drafts of the takeover are still there")
+		}
 		return err != nil
+	})
+}
+
+func exists(parts ...string) bool {
+	_, err := os.Stat(filepath.Join(parts...))
+	return err == nil
+}
+
+func TestARestoreIsKilledAtEachStepAndRunAgain(t *testing.T) {
+	tested, real := sides(t)
+	if tested.server == real.server {
+		t.Skip("etcdutl rejects what it has left")
+	}
+	first := start(t, real, t.TempDir())
+	fill(t, first)
+	snapshot := save(t, real.ctl, first)
+	want := contents(t, start(t, tested, restore(t, tested, snapshot)))
+	atEachStep(t, func(t *testing.T, killer []string) bool {
+		folder := t.TempDir()
+		args := []string{"snapshot", "restore", snapshot, "--data-dir", filepath.Join(folder, "data")}
+		result := run(t, slices.Concat(killer, tested.util), args...)
+		if result.code > 0 {
+			t.Fatal(result)
+		}
+		if !exists(folder, "data/member") {
+			succeed(t, tested.util, args...)
+		}
+		sameText(t, contents(t, start(t, tested, folder)), want)
+		return result.code != 0
 	})
 }
 

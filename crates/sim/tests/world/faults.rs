@@ -192,6 +192,7 @@ fn every_operation(trouble: Trouble) -> (Vec<(String, bool)>, Tally) {
     // Each write changes the store, which shows whether it was executed.
     let script = Script::of(5, 40, |rng, _| next_large_put(rng));
     let operations = Run::new(&script, None, &mut Tally::default()).go();
+    assert!(operations.iter().any(|one| one.contains(".hints")));
     let mut tally = Tally::default();
     let mut outcomes = Vec::new();
     for (at, operation) in operations.into_iter().enumerate() {
