@@ -262,6 +262,7 @@ fn no_answered_write_is_lost_wherever_the_power_fails() {
 /// and a record starts with its type.
 fn first_record(path: &str, data: &[u8]) -> &'static str {
     match (path.ends_with(".wal"), data.get(9)) {
+        (false, _) if path.ends_with(".hints") => "hints",
         (false, _) => "a file of the store",
         (true, Some(2)) => "entries",
         (true, Some(3)) => "a hard state alone",
@@ -283,6 +284,7 @@ fn is_not_needed_for_safety(what: &str) -> Option<&'static str> {
         "names prepared in \"member/wal\"" => {
             Some("a segment that is prepared and lost is prepared again")
         }
+        "hints" => Some("without them a start reads the records"),
         "a position" => Some(
             "our own start takes the position from the store; the record is for programs \
              that know only the log",
