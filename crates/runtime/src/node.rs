@@ -97,6 +97,7 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
     };
     data_dir::prepare(&roots)?;
     let mut lock = DirectoryLock::take(&roots)?;
+    crate::restore::reject_unfinished(&roots.data_dir)?;
     let metrics = Arc::new(Metrics::default());
     let new_disk = || {
         RealDisk::new(

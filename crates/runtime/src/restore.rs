@@ -7,6 +7,7 @@
 //! A restore holds the lock of the data directory, like a member. So the next one may remove what a killed one
 //! has left.
 
+use crate::data_dir::StartError;
 use crate::disk::{LateSyncs, RealDisk, Roots, ScratchFile, ignore_missing, uninterrupted};
 use crate::metrics::DiskMetrics;
 use std::fs::{self, DirBuilder, File};
@@ -194,6 +195,20 @@ impl Drop for Restore<'_> {
     }
 }
 
+/// Rejects the start on a data directory whose restore was killed. It would begin a cluster without any keys.
+pub(crate) fn reject_unfinished(data_dir: &Path) -> Result<(), StartError> {
+    if !data_dir.join(UNFINISHED).exists() || data_dir.join(MEMBER).exists() {
+        return Ok(());
+    }
+    Err(StartError::Access {
+        path: data_dir.to_owned(),
+        error: io::Error::other(format!(
+            "a restore into it did not finish: run it again, or remove {UNFINISHED} there to start \
+             without its keys"
+        )),
+    })
+}
+
 /// Whether a directory is missing, or empty but for `lost+found`. etcdutl accepts only a missing
 /// one, which a mount point cannot be.
 fn is_fresh(dir: &Path) -> bool {
@@ -330,12 +345,14 @@ mod tests {
     }
 
     #[test]
-    fn files_of_a_killed_restore_are_removed_and_those_of_a_running_one_stay() {
+    fn a_killed_restore_prevents_a_start_and_only_a_running_one_prevents_a_restore() {
         let dir = tempfile::tempdir().unwrap();
         let target = target(dir.path());
         let file = target.data_dir.join(UNFINISHED).join("0.draft");
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, "left").unwrap();
+        let started = crate::start(&crate::Options::alone(target.data_dir.clone()));
+        assert!(started.is_err_and(|error| error.to_string().contains("did not finish")));
         let running = target.begin().unwrap();
         assert!(!file.exists());
         fs::write(&file, "in use").unwrap();
