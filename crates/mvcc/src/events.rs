@@ -142,8 +142,8 @@ fn history(tree: &Tree, keys: &Interest, from: i64, budget_entries: usize) -> Op
     let mut looked = 0;
     let walk = tree.visit_entries(&Position::at_key(start), |key, entry, _| {
         let inside = match keys {
-            Interest::Key(wanted) => key.cmp_bytes(wanted).is_eq(),
-            Interest::Range(..) => end.is_none_or(|end| key.cmp_bytes(end).is_lt()),
+            Interest::Key(wanted) => key == wanted,
+            Interest::Range(..) => end.is_none_or(|end| key < end),
         };
         if !inside {
             return ControlFlow::Break(true);

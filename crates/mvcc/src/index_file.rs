@@ -18,9 +18,8 @@
 //! of the physical compaction.
 
 use crate::View;
-use crate::index::{Entry, Leaves, WholeLeaf};
+use crate::index::{Delta, Entry, Leaves, WholeLeaf};
 use bytes::Bytes;
-use tenet_base::key_head::common_len;
 use tenet_base::limits::CHECKPOINT_CHUNK_BYTES;
 use tenet_base::{Index, Term};
 use tenet_store::chunk::ChunkWriter;
@@ -57,6 +56,14 @@ struct Cut {
     compacted: i64,
     applied: Index,
     term: Term,
+}
+
+/// The key of a chunk that was examined last.
+#[derive(Default)]
+struct LastKey {
+    bytes: Vec<u8>,
+    /// What it has in common with the one that was written last.
+    shared: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -96,14 +103,14 @@ impl IndexWriter {
 
     fn entries(&mut self) -> Bytes {
         let mut payload = Vec::with_capacity(CHECKPOINT_CHUNK_BYTES * 5 / 4);
-        let mut written: Vec<u8> = Vec::new();
+        let mut last = LastKey::default();
         let mut looked = 0;
         while payload.len() < CHECKPOINT_CHUNK_BYTES && looked < STEP_ENTRIES {
             let Some(leaf) = self.leaves.next() else {
                 self.stage = Stage::End;
                 break;
             };
-            looked += self.put_leaf(&leaf, &mut payload, &mut written);
+            looked += self.put_leaf(&leaf, &mut payload, &mut last);
         }
         if payload.is_empty() {
             return Bytes::new();
@@ -111,37 +118,26 @@ impl IndexWriter {
         self.frames.frame(KIND_ENTRIES, &payload)
     }
 
-    /// Appends what the compaction keeps of a leaf, and returns how many entries it has examined. `written` is
-    /// the last key in `payload`, before and after.
-    fn put_leaf(
-        &mut self,
-        leaf: &WholeLeaf,
-        payload: &mut Vec<u8>,
-        written: &mut Vec<u8>,
-    ) -> usize {
-        let (prefix, compacted) = (leaf.prefix(), self.cut.compacted);
-        let (mut last_rest, mut looked) = (None, 0);
-        leaf.for_each(|rest, entry, head| {
+    /// Appends what the compaction keeps of a leaf, and returns how many entries it has examined.
+    fn put_leaf(&mut self, leaf: &WholeLeaf, payload: &mut Vec<u8>, last: &mut LastKey) -> usize {
+        let (compacted, mut looked) = (self.cut.compacted, 0);
+        leaf.for_each(|mut key, entry, head| {
+            if looked == 0 {
+                key = Delta::between(&last.bytes, key.suffix);
+            }
+            key.apply(&mut last.bytes);
+            last.shared = last.shared.min(key.shared);
             looked += 1;
             self.found &= !head;
             let newest = entry.main > compacted || !std::mem::replace(&mut self.found, true);
             if !newest || (entry.main < compacted && entry.tombstone) {
                 return;
             }
-            if let Some(last_rest) = last_rest.replace(rest) {
-                let common = common_len(last_rest, rest);
-                put_key(payload, prefix.len() + common, &rest[common..]);
-            } else {
-                let key = [prefix, rest].concat();
-                let shared = common_len(written, &key);
-                put_key(payload, shared, &key[shared..]);
-            }
+            put_key(payload, Delta::of(&last.bytes, last.shared));
+            last.shared = usize::MAX;
             put_numbers(payload, entry);
             self.entries += 1;
         });
-        if let Some(rest) = last_rest {
-            *written = [prefix, rest].concat();
-        }
         looked
     }
 
@@ -164,16 +160,11 @@ impl Iterator for IndexWriter {
     }
 }
 
-/// Appends the key of an entry: so many bytes that are `shared` with the previous one, and the `rest`.
+/// Appends the key of an entry.
 #[inline(always)]
-pub(crate) fn put_key(payload: &mut Vec<u8>, shared: usize, rest: &[u8]) {
-    put_varints(payload, [shared as u64, rest.len() as u64]);
-    match rest {
-        // Common in histories and among numbered keys, and much faster than a call.
-        [] => {}
-        [byte] => payload.push(*byte),
-        _ => payload.extend_from_slice(rest),
-    }
+pub(crate) fn put_key(payload: &mut Vec<u8>, key: Delta<'_>) {
+    put_varints(payload, [key.shared as u64, key.suffix.len() as u64]);
+    key.append_suffix(payload);
 }
 
 /// Appends what follows the key of an entry.

@@ -1,12 +1,13 @@
 //! The writer's side of the key-value store.
 
 use crate::hash::CompactionHashes;
-use crate::index::{IndexStats, Paths, Tree};
+use crate::index::{IndexStats, PREFETCH_KEYS_MAX, Paths, Tree};
 use crate::index_file::IndexWriter;
 use crate::maintain::Maintenance;
 use crate::txn::WriteTxn;
 use crate::{MvccError, Size, View, Views};
 use arc_swap::ArcSwap;
+use arrayvec::ArrayVec;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
@@ -106,15 +107,17 @@ impl Mvcc {
     }
 
     /// Loads the index for keys that are written next into the processor's cache, for the first
-    /// [`PREFETCH_KEYS_MAX`](crate::PREFETCH_KEYS_MAX) of them. Changes no result.
+    /// [`PREFETCH_KEYS_MAX`] of them. Changes no result.
     pub fn prefetch<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
         self.paths = self.tree.prefetch(keys);
     }
 
     /// Like [`Mvcc::prefetch`]. Returns a guess of the revisions that writes of these keys will supersede.
     pub fn prefetch_revisions<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) -> Vec<Rev> {
-        self.prefetch(keys);
-        self.tree.revisions_at(&self.paths).collect()
+        let mut taken = ArrayVec::<_, PREFETCH_KEYS_MAX>::new();
+        self.prefetch(keys.inspect(|key| taken.push(*key)));
+        let head = |key| self.tree.head_by(key, Some(self.paths.peek(key)?));
+        Vec::from_iter(taken.into_iter().filter_map(head).map(|head| head.rev()))
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with

@@ -136,7 +136,7 @@ impl<R: Records> Reader<'_, R> {
         let mut keys = Vec::new();
         let ControlFlow::Continue(()) = self.tree.visit(range, self.revision, |key, entry| {
             if !entry.tombstone {
-                keys.push(key.to_bytes());
+                keys.push(Bytes::copy_from_slice(key));
             }
             ControlFlow::<Infallible>::Continue(())
         });
@@ -235,7 +235,7 @@ impl<R: Records> Reader<'_, R> {
                 return ControlFlow::Break(Ok(End::Limit));
             }
             if plan.from_index {
-                kvs.push(from_index(key.to_bytes(), entry));
+                kvs.push(from_index(Bytes::copy_from_slice(key), entry));
             } else if self.leaves_placeholders {
                 kvs.push(placeholder(entry));
             } else {
@@ -293,7 +293,7 @@ impl<R: Records> Reader<'_, R> {
     /// Runs a range with a sort order or filters.
     fn sorted(&self, selection: &Selection<'_>, plan: &Plan) -> Result<RangeResult, MvccError> {
         if plan.from_index {
-            let found = selection.run(|key, entry| from_index(key.to_bytes(), entry));
+            let found = selection.run(|key, entry| from_index(Bytes::copy_from_slice(key), entry));
             return Ok(plan.finish(found.items, found.cut, found.count));
         }
         let Selected { items, cut, count } = selection.run(|_, entry| *entry);

@@ -5,7 +5,7 @@
 //!
 //! Invariant: keys that are equal in the sort target stay in ascending order, also in a descending result.
 
-use crate::index::{Entry, KeyRange, KeyRef, Tree};
+use crate::index::{Entry, KeyRange, Tree};
 use crate::plan::{Order, Plan};
 use std::ops::ControlFlow;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
@@ -49,7 +49,7 @@ impl<'a> Selection<'a> {
     /// Ends with `Break(None)` if the limit makes the rest of the range irrelevant.
     pub(crate) fn examine<B>(
         &self,
-        mut see: impl FnMut(KeyRef<'_>, &Entry, bool) -> ControlFlow<B>,
+        mut see: impl FnMut(&[u8], &Entry, bool) -> ControlFlow<B>,
     ) -> ControlFlow<Option<B>> {
         let plan = self.plan;
         let mut left = match (plan.order, plan.target) {
@@ -58,7 +58,7 @@ impl<'a> Selection<'a> {
             (Order::Explicit { descending: false }, SortTarget::Key) => plan.limit,
             (Order::Explicit { .. }, _) => usize::MAX,
         };
-        let see = |key: KeyRef<'_>, entry: &Entry| {
+        let see = |key: &[u8], entry: &Entry| {
             let is_admitted = !entry.tombstone && plan.filters.admit(entry);
             if is_admitted && left == 0 {
                 return ControlFlow::Break(None);
@@ -71,7 +71,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns what `make` has made of each key of the result. It may be called for others, too.
-    pub(crate) fn run<T>(&self, mut make: impl FnMut(KeyRef<'_>, &Entry) -> T) -> Selected<T> {
+    pub(crate) fn run<T>(&self, mut make: impl FnMut(&[u8], &Entry) -> T) -> Selected<T> {
         let (mut lowest, mut count) = (Lowest::new(self.plan), self.skipped);
         let ended = self.examine(|key, entry, is_admitted| {
             count += u64::from(!entry.tombstone);

@@ -124,7 +124,7 @@ impl<'a> WriteTxn<'a> {
                 let (old, path) = self.delete_at(key, next);
                 superseded.extend(old);
                 neighbours += usize::from(path == next);
-                next = path.map(Path::next_key);
+                next = path;
             }
         }
         superseded

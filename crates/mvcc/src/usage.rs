@@ -29,14 +29,11 @@ impl View {
     #[must_use]
     pub fn directory_sizes(&self, depth: usize, max: usize) -> Vec<DirectorySize> {
         let mut measured = Measured::default();
-        let mut key = Vec::new();
         let seen: ControlFlow<()> =
             self.tree
-                .visit_entries(&Position::START, |at, entry, is_head| {
+                .visit_entries(&Position::START, |key, entry, is_head| {
                     if is_head {
-                        key.clear();
-                        at.copy_part(0..at.len(), &mut key);
-                        measured.enter(directory_of(&key, depth), max);
+                        measured.enter(directory_of(key, depth), max);
                     }
                     let size = &mut measured.current;
                     size.keys += u64::from(is_head && !entry.tombstone);

@@ -54,12 +54,9 @@ impl View {
         at: i64,
         mut see: impl FnMut(&[u8], KeyRevision) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
-        let mut whole = Vec::new();
         self.tree
             .visit_all(KeyRange::From(from, to), at, |key, entry| {
-                whole.clear();
-                key.copy_part(0..key.len(), &mut whole);
-                see(&whole, KeyRevision(*entry))
+                see(key, KeyRevision(*entry))
             })
     }
 

@@ -1,20 +1,22 @@
 //! Builds an index from entries in order, for recovery.
 
 use super::inner::Sep;
+use super::leaf_keys::{KeysBuilder, Piece};
 use super::{
-    Child, Entry, INNER_CHILDREN_MAX, Inner, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
+    Child, Delta, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
     Node, Summary, Tree, filled,
 };
+use tenet_base::key_head::common_len;
 use tenet_store::Rev;
 
 /// Builds leaves from entries in order of (key ascending, revision descending).
 #[derive(Debug, Default)]
 pub(crate) struct Builder {
-    /// The keys of the current leaf, one after the other, and where each starts.
-    key_bytes: Vec<u8>,
-    key_starts: Vec<usize>,
+    /// Those of the current leaf.
+    keys: KeysBuilder,
     entries: Vec<Entry>,
     continues: bool,
+    last_key: Vec<u8>,
     /// Finished leaves, each with the separator before it.
     leaves: Vec<(Option<Sep>, Child)>,
     /// The separator before the current leaf.
@@ -22,48 +24,51 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    /// Adds the next entry. `same` says whether the one before has the same key.
-    #[inline(always)]
-    pub(crate) fn push(&mut self, key: &[u8], same: bool, entry: Entry) {
-        let full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
-            || self.key_bytes.len() + key.len() > LEAF_KEY_BYTES_MAX;
-        let overfull = self.entries.len() >= LEAF_ENTRIES_MAX;
-        if !self.entries.is_empty() && ((full && !same) || overfull) {
-            self.begin_leaf(key, same, entry.rev());
-        }
-        if !same || self.key_starts.is_empty() {
-            self.key_starts.push(self.key_bytes.len());
-            self.key_bytes.extend_from_slice(key);
-        }
-        self.entries.push(Entry {
-            key: (self.key_starts.len() - 1) as u16,
-            ..entry
-        });
+    /// Adds the next entry.
+    #[inline]
+    pub(crate) fn push(&mut self, key: &[u8], entry: Entry) {
+        self.push_delta(Delta::between(&self.last_key, key), entry);
     }
 
-    /// The key of the entry that was added last, which must exist.
+    /// Adds the next entry, with the difference of its key from the last.
+    #[inline(always)]
+    pub(crate) fn push_delta(&mut self, key: Delta<'_>, entry: Entry) {
+        key.apply(&mut self.last_key);
+        let is_new = !key.suffix.is_empty();
+        let is_full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
+            || self.keys.keys().byte_len() + key.suffix.len() > LEAF_KEY_BYTES_MAX;
+        if (is_full && is_new) || !(1..LEAF_ENTRIES_MAX).contains(&self.entries.len()) {
+            self.begin_leaf(key, entry.rev());
+        } else if is_new {
+            self.keys.push(key);
+        }
+        let key = self.keys.keys().len() as u16 - 1;
+        self.entries.push(Entry { key, ..entry });
+    }
+
+    /// The key of the entry that was added last.
     #[inline]
     pub(crate) fn last_key(&self) -> &[u8] {
-        &self.key_bytes[self.key_starts[self.key_starts.len() - 1]..]
+        &self.last_key
     }
 
-    /// Ends the current leaf before this entry.
-    fn begin_leaf(&mut self, key: &[u8], same: bool, rev: Rev) {
-        let sep = Sep::between(KeyRef::of(self.last_key()), KeyRef::of(key), rev);
-        self.end_leaf();
-        (self.sep, self.continues) = (Some(sep), same);
+    /// Begins a leaf for this entry of the last key.
+    fn begin_leaf(&mut self, key: Delta<'_>, rev: Rev) {
+        if !self.entries.is_empty() {
+            self.end_leaf();
+            self.sep = Some(Sep::before(&self.last_key, key.shared, rev));
+            self.continues = key.suffix.is_empty();
+        }
+        self.keys.push(Delta::of(&self.last_key, 0));
     }
 
     fn end_leaf(&mut self) {
-        let count = self.key_starts.len();
-        self.key_starts.push(self.key_bytes.len());
-        let key = |at| KeyRef::of(&self.key_bytes[self.key_starts[at]..self.key_starts[at + 1]]);
-        let leaf = Leaf::of(count, key, &self.entries, self.continues);
+        let keys = [Piece::Many(self.keys.keys())];
+        let leaf = Leaf::of(&keys, &self.entries, self.continues);
         let sum = Summary::of(self.entries.drain(..), self.continues);
         self.leaves
             .push((self.sep.take(), Child::with_summary(sum, leaf.into())));
-        self.key_starts.clear();
-        self.key_bytes.clear();
+        self.keys.clear();
     }
 
     /// The leaves of all entries added.
@@ -88,11 +93,12 @@ impl Built {
                 unreachable!("only leaves were built");
             };
             let (end, rev) = (left.entries().len() - 1, right.entries().at(0).rev());
-            let order = left.key_of(end).cmp_bytes(&right.key_of(0).to_vec());
+            let (last_key, key) = (left.last_key(), right.first_key());
+            let order = last_key[..].cmp(key);
             if order.then(rev.cmp(&left.entries().at(end).rev())).is_ge() {
                 return Err(rev);
             }
-            *sep = Some(Sep::between(left.key_of(end), right.key_of(0), rev));
+            *sep = Some(Sep::before(key, common_len(&last_key, key), rev));
             if order.is_eq() {
                 *first = Child::new(right.part(0..right.entries().len(), true));
             }

@@ -110,14 +110,15 @@ impl Check {
     fn leaf(&mut self, leaf: &Leaf, lower: Option<SepRef<'_>>, upper: Option<SepRef<'_>>) {
         assert!(leaf.entries().len() <= LEAF_ENTRIES_MAX);
         check_starts(leaf);
+        check_keys(leaf);
         self.entries += leaf.entries().len() as u64;
         let used: Vec<u16> = leaf.entries().iter().map(|entry| entry.key).collect();
         assert!(used.is_sorted(), "keys out of order");
         let mut distinct = used.clone();
         distinct.dedup();
-        assert_eq!(distinct.len(), leaf.keys().len(), "a key without entry");
+        assert_eq!(distinct.len(), leaf.key_count(), "a key without entry");
         let continues = match (&self.last, leaf.entries().iter().next()) {
-            (Some((last, _)), Some(_)) => leaf.key_of(0).cmp_bytes(last).is_eq(),
+            (Some((last, _)), Some(_)) => leaf.first_key() == last,
             _ => false,
         };
         assert_eq!(
@@ -125,8 +126,8 @@ impl Check {
             continues,
             "a leaf is wrong about its first key"
         );
-        for (at, entry) in leaf.entries().iter().enumerate() {
-            let key = leaf.key_of(at).to_vec();
+        for entry in leaf.entries().iter() {
+            let key = leaf.keys().whole(entry.key.into());
             assert!(entry.main > 1 && (entry.tombstone || entry.create <= entry.main));
             assert_eq!(entry.tombstone, entry.version == 0);
             if let Some((last, rev)) = &self.last {
@@ -145,8 +146,17 @@ impl Check {
     }
 }
 
+fn check_keys(leaf: &Leaf) {
+    let mut last = Vec::new();
+    for (at, stored) in leaf.keys().iter().enumerate() {
+        let key = leaf.keys().whole(at);
+        assert_eq!(stored, super::Delta::between(&last, &key));
+        last = key;
+    }
+}
+
 fn check_starts(leaf: &Leaf) {
-    for key in 0..=leaf.keys().len() {
+    for key in 0..=leaf.key_count() {
         let before = leaf.entries().keys().filter(|its| usize::from(*its) < key);
         assert_eq!(leaf.start_of(key), before.count());
     }

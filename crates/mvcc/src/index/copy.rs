@@ -23,14 +23,14 @@ pub(super) fn write(
         Node::Inner(inner) => inner,
         Node::Leaf(leaf) => {
             let place = leaf.keys().find(key);
-            let head = leaf.head(place, key, Rev::MAX);
+            let head = leaf.head(place, Rev::MAX);
             let superseded = head.filter(|head| !head.tombstone).map(|head| head.rev());
             let entry = make(head.as_ref());
             let change = Change { entry, superseded };
-            *leaf = leaf.with_head(place, key, entry);
+            *leaf = leaf.with_head(place, entry);
             if leaf.is_too_large() {
-                let is_last = leaf.keys().has_at(leaf.keys().len() - 1, key);
-                let split = leaf.split_off(is_last);
+                let last = leaf.entries().at(leaf.entries().len() - 1);
+                let split = leaf.split_off(last.rev() == entry.rev());
                 child.summarize();
                 return (change, Some(split));
             }

@@ -230,7 +230,10 @@ impl<'a> Entries<'a> {
 
     #[inline]
     pub(super) fn range(self, part: Range<usize>) -> impl DoubleEndedIterator<Item = Entry> {
-        part.map(move |at| self.at(at))
+        part.map(
+            #[inline(always)]
+            move |at| self.at(at),
+        )
     }
 
     #[inline]

@@ -6,11 +6,11 @@
 //! history of a key holds the whole key and a revision. Versions of a node share their separators
 //! until a child is added or removed.
 
-use super::{Child, INNER_CHILDREN_MAX, KeyRef, Node, Summary};
+use super::{Child, INNER_CHILDREN_MAX, Node, Summary};
 use arrayvec::ArrayVec;
 use std::sync::Arc;
 use tenet_base::cache_lines::{prefetch, prefetch_start};
-use tenet_base::key_head::{HEAD_BYTES, head};
+use tenet_base::key_head::{HEAD_BYTES, common_len, head};
 use tenet_base::search::partition_point;
 use tenet_store::Rev;
 
@@ -55,16 +55,12 @@ impl Sep {
         }
     }
 
-    /// The separator between a leaf that ends with `left` and one that begins with `right`.
-    pub(super) fn between(left: KeyRef<'_>, right: KeyRef<'_>, right_rev: Rev) -> Sep {
-        let common = left.common_len(&right);
-        let (len, rev) = if common == right.len() {
-            (common, right_rev)
-        } else {
-            (common + 1, Rev::MAX)
+    /// The separator before a leaf whose first key has so many bytes in common with the last of the leaf before.
+    pub(super) fn before(first_key: &[u8], shared: usize, first_rev: Rev) -> Sep {
+        let (key, rev) = match first_key.get(..=shared) {
+            Some(prefix) => (prefix.to_vec(), Rev::MAX),
+            None => (first_key.to_vec(), first_rev),
         };
-        let mut key = Vec::with_capacity(len);
-        right.copy_part(0..len, &mut key);
         Sep { key, rev }
     }
 }
@@ -97,6 +93,12 @@ impl Head {
         Head(bytes | (2 * rest.len() as u64) | u64::from(rev != Rev::MAX))
     }
 
+    /// The head of the bytes that the first one lacks.
+    #[inline]
+    fn second(key: &[u8], common: usize, rev: Rev) -> Head {
+        Head::new(key, key.len().min(common + HEAD_BYTES - 1), rev)
+    }
+
     /// Whether no other position has this number.
     fn is_exact(self) -> bool {
         let last = self.0 as u8;
@@ -112,6 +114,8 @@ impl Head {
 pub(super) struct Seps {
     /// One more than usual, for a node that is about to be split.
     heads: [Head; INNER_CHILDREN_MAX],
+    /// For equal heads, which are common where keys are paths of names.
+    second_heads: [Head; INNER_CHILDREN_MAX],
     bytes: Arc<[u8]>,
     items: Arc<[(u32, Rev)]>,
     /// The length of the prefix common to all separators.
@@ -146,20 +150,20 @@ impl Seps {
 
     pub(super) fn build<'a>(seps: impl Iterator<Item = SepRef<'a>> + Clone) -> Seps {
         let edges = seps.clone().next().zip(seps.clone().last());
-        let common = edges.map_or(0, |(first, last)| {
-            KeyRef::of(first.key).common_len(&KeyRef::of(last.key))
-        });
-        let mut heads = [Head::UNUSED; INNER_CHILDREN_MAX];
+        let common = edges.map_or(0, |(first, last)| common_len(first.key, last.key));
+        let [mut heads, mut second_heads] = [[Head::UNUSED; INNER_CHILDREN_MAX]; 2];
         let mut bytes = Vec::with_capacity(seps.clone().map(|sep| sep.key.len()).sum());
         let mut items = Vec::with_capacity(INNER_CHILDREN_MAX);
         for (at, sep) in seps.enumerate() {
             heads[at] = Head::new(sep.key, common, sep.rev);
+            second_heads[at] = Head::second(sep.key, common, sep.rev);
             bytes.extend_from_slice(sep.key);
             let end = u32::try_from(bytes.len()).expect("separators fit in 4 GB");
             items.push((end, sep.rev));
         }
         Seps {
             heads,
+            second_heads,
             common_end: last_bytes(&bytes[..common]),
             bytes: bytes.into(),
             items: items.into(),
@@ -201,7 +205,11 @@ impl Seps {
         let wanted = self.heads[high - 1];
         let low = self.heads[..high].partition_point(|&head| head < wanted);
         let sep = |at| self.get(at).expect("in range");
-        partition_point(low..high, |at| sep(at).is_at_or_before(key, rev))
+        let second = Head::second(key, self.common, rev);
+        partition_point(low..high, |at| match self.second_heads[at] == second {
+            true => second.is_exact() || sep(at).is_at_or_before(key, rev),
+            false => self.second_heads[at] < second,
+        })
     }
 }
 
@@ -293,12 +301,14 @@ impl Inner {
         self.children.len() > INNER_CHILDREN_MAX
     }
 
-    /// Splits off the right part of the node. If the new child is the last one, only that moves, so
-    /// that keys in ascending order fill the nodes.
+    /// Splits off the right part of the node, at the shortest separator near the middle. If the new child is the
+    /// last one, only that moves, so that keys in ascending order fill the nodes.
     pub(super) fn split(&mut self, new: usize) -> (Sep, Inner) {
         let len = self.children.len();
-        let at = if new == len - 1 { len - 1 } else { len / 2 };
         let sep = |at: usize| self.seps.get(at).expect("in range");
+        let near = len / 2 - len / 8..=len / 2 + len / 8;
+        let shortest = near.min_by_key(|at| (sep(at - 1).key.len(), at.abs_diff(len / 2)));
+        let at = shortest.filter(|_| new != len - 1).unwrap_or(len - 1);
         let right = Inner::build((at..len - 1).map(sep), self.children.drain(at..));
         let between = sep(at - 1).to_sep();
         self.seps = Seps::build((0..at - 1).map(sep));
@@ -352,7 +362,7 @@ mod tests {
     use tenet_base::Rng as _;
     use tenet_base::world::SplitMix64;
 
-    /// Keys with zeros, and with lengths around that of a head, behind prefixes of any length.
+    /// Keys with zeros, and with lengths around those of one and two heads, behind prefixes of any length.
     #[test]
     fn a_search_ranks_a_position_as_whole_comparisons_do() {
         let mut rng = SplitMix64::new(1);
@@ -360,6 +370,7 @@ mod tests {
             let prefix = vec![1; rng.below(12) as usize];
             let mut position = || {
                 let mut key = prefix.clone();
+                key.extend(vec![0; 7 * rng.below(2) as usize]);
                 key.extend((0..rng.below(11)).map(|_| [0, 0, 0, 0, 1, 255][rng.below(6) as usize]));
                 let revs = [Rev::MAX, Rev::new(2, 0), Rev::new(2, 1), Rev::new(9, 0)];
                 let rev = revs[rng.below(4) as usize];

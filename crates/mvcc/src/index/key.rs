@@ -1,79 +1,105 @@
 //! Keys as stored in the index, and ranges of keys.
 
-use bytes::{BufMut, Bytes};
 use std::cmp::Ordering;
-use std::ops::Range;
 use tenet_base::key_head::common_len;
 
-/// A key of a leaf: the leaf's common prefix and the rest.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct KeyRef<'a> {
-    pub(super) prefix: &'a [u8],
-    pub(super) rest: &'a [u8],
+/// A key as its difference from one that is not above it, its *base*. Those of one base are ordered as their keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Delta<'a> {
+    /// The length of the longest prefix of both.
+    pub(crate) shared: usize,
+    pub(crate) suffix: &'a [u8],
 }
 
-impl<'a> KeyRef<'a> {
-    pub(crate) fn of(key: &'a [u8]) -> Self {
-        KeyRef {
-            prefix: &[],
-            rest: key,
-        }
+impl<'a> Delta<'a> {
+    #[inline(always)]
+    pub(crate) fn of(key: &'a [u8], shared: usize) -> Self {
+        let suffix = &key[shared..];
+        Delta { shared, suffix }
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.prefix.len() + self.rest.len()
-    }
-
-    /// The length of the common prefix of both keys.
-    pub(crate) fn common_len(&self, other: &KeyRef<'_>) -> usize {
-        let (short, long) = match self.prefix.len() <= other.prefix.len() {
-            true => (self, other),
-            false => (other, self),
-        };
-        let common = short.common_with(long.prefix);
-        if common < long.prefix.len() {
-            return common;
-        }
-        common + common_len(&short.rest[common - short.prefix.len()..], long.rest)
-    }
-
-    /// The length of the common prefix with `key`.
     #[inline]
-    pub(crate) fn common_with(&self, key: &[u8]) -> usize {
-        let common = common_len(self.prefix, key);
-        if common < self.prefix.len() {
-            return common;
-        }
-        common + common_len(self.rest, &key[common..])
+    pub(crate) fn between(base: &[u8], key: &'a [u8]) -> Self {
+        Delta::of(key, common_len(base, key))
     }
 
-    /// Appends part of the key's bytes.
+    /// Its difference from a lower key of the same base.
     #[inline]
-    pub(crate) fn copy_part(&self, part: Range<usize>, out: &mut impl BufMut) {
-        let split = self.prefix.len();
-        let (start, end) = (part.start, part.end);
-        if start < split {
-            out.put_slice(&self.prefix[start..end.min(split)]);
+    pub(super) fn after(self, lower: Delta<'_>) -> Self {
+        if self.shared != lower.shared {
+            return self;
         }
-        out.put_slice(&self.rest[start.max(split) - split..end.max(split) - split]);
+        let Delta { shared, suffix } = Delta::between(lower.suffix, self.suffix);
+        let shared = self.shared + shared;
+        Delta { shared, suffix }
     }
 
-    pub(crate) fn to_bytes(self) -> Bytes {
-        let mut key = Vec::with_capacity(self.len());
-        self.copy_part(0..self.len(), &mut key);
-        Bytes::from(key)
+    /// Turns its base into its key. Any key from the one to the other will do, since all have the shared bytes.
+    #[inline(always)]
+    pub(crate) fn apply(self, base: &mut Vec<u8>) {
+        base.truncate(self.shared);
+        self.append_suffix(base);
     }
 
-    pub(crate) fn to_vec(self) -> Vec<u8> {
-        let mut key = Vec::with_capacity(self.len());
-        self.copy_part(0..self.len(), &mut key);
-        key
+    #[inline(always)]
+    pub(crate) fn append_suffix(self, out: &mut Vec<u8>) {
+        match self.suffix {
+            // Common in histories and among numbered keys, and much faster than a call.
+            [] => {}
+            [byte] => out.push(*byte),
+            suffix => out.extend_from_slice(suffix),
+        }
+    }
+}
+
+impl Ord for Delta<'_> {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        (other.shared, self.suffix).cmp(&(self.shared, other.suffix))
+    }
+}
+
+impl PartialOrd for Delta<'_> {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// Where a key is among those of a leaf, or would be. The places of one leaf are ordered as their keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct KeyPlace<'a> {
+    /// The number of the first key that is not below it.
+    pub(super) number: usize,
+    /// If that is another: its difference from the key before, or from the empty one.
+    pub(super) new: Option<Delta<'a>>,
+}
+
+impl<'a> KeyPlace<'a> {
+    #[inline(always)]
+    pub(super) fn present(number: usize) -> Self {
+        KeyPlace { number, new: None }
     }
 
-    pub(crate) fn cmp_bytes(&self, key: &[u8]) -> Ordering {
-        let split = self.prefix.len().min(key.len());
-        let (front, back) = key.split_at(split);
-        self.prefix.cmp(front).then_with(|| self.rest.cmp(back))
+    #[inline(always)]
+    pub(super) fn new_key(number: usize, key: Delta<'a>) -> Self {
+        let new = Some(key);
+        KeyPlace { number, new }
+    }
+}
+
+impl Ord for KeyPlace<'_> {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let rank = |place: &Self| (place.number, place.new.is_none(), place.new);
+        rank(self).cmp(&rank(other))
+    }
+}
+
+impl PartialOrd for KeyPlace<'_> {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -94,27 +120,6 @@ impl<'a> KeyRange<'a> {
             [] => KeyRange::One(key),
             [0] => KeyRange::From(key, None),
             _ => KeyRange::From(key, Some(range_end)),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_common_prefix_does_not_depend_on_where_keys_are_divided() {
-        let keys = ["", "a", "ab", "abc", "abd", "acc", "bbc"].map(str::as_bytes);
-        let parts = keys
-            .iter()
-            .flat_map(|key| (0..=key.len()).map(|at| key.split_at(at)));
-        let all = Vec::from_iter(parts.map(|(prefix, rest)| KeyRef { prefix, rest }));
-        for one in &all {
-            for other in &all {
-                let expected = common_len(&one.to_vec(), &other.to_vec());
-                assert_eq!(one.common_len(other), expected);
-                assert_eq!(one.common_with(&other.to_vec()), expected);
-            }
         }
     }
 }

@@ -10,10 +10,12 @@
 use super::copy::Split;
 use super::entries::{Entries, EntriesLayout, EntriesWriter};
 use super::inner::Sep;
-use super::leaf_keys::{Keys, KeysLayout};
+use super::leaf_keys::{Keys, KeysBuilder, KeysLayout, Piece};
 use super::recent::{Overwrite, Recent, Write};
 use super::starts::Starts;
-use super::{Change, Child, Entry, KeyRef, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled};
+use super::{
+    Change, Child, Delta, Entry, KeyPlace, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled,
+};
 use std::ops::Range;
 use tenet_base::cache_lines::{prefetch, prefetch_start};
 use tenet_base::search::partition_point;
@@ -39,50 +41,51 @@ struct Header {
 
 impl Leaf {
     pub(super) fn new() -> Self {
-        Leaf::pack(&[], &[], false)
+        Leaf::of(&[], &[], false)
     }
 
-    /// Builds a leaf of `entries`, whose key numbers refer to `keys`. Keys without entries are omitted.
-    pub(super) fn pack(keys: &[KeyRef<'_>], entries: &[Entry], continues: bool) -> Self {
-        let mut packed: Vec<Entry> = Vec::with_capacity(entries.len());
-        let mut used: Vec<KeyRef<'_>> = Vec::with_capacity(keys.len());
-        let mut last = None;
-        for entry in entries {
-            if last != Some(entry.key) {
-                last = Some(entry.key);
-                used.push(keys[entry.key as usize]);
-            }
-            packed.push(Entry {
-                key: (used.len() - 1) as u16,
-                ..*entry
-            });
+    /// A leaf with some of the entries of this one, at least one. Keys without any are omitted.
+    pub(super) fn with_only(&self, entries: &mut [Entry]) -> Self {
+        let continues = self.continues() && entries[0].key == 0;
+        let is_same_key = |one: &Entry, next: &Entry| one.key == next.key;
+        if entries.chunk_by(is_same_key).count() == self.key_count() {
+            return Leaf::of(&[Piece::Many(self.keys())], entries, continues);
         }
-        Leaf::of(used.len(), |at| used[at], &packed, continues)
+        let (mut kept, mut keys) = (KeysBuilder::default(), self.keys());
+        let (mut key, mut taken) = (Vec::new(), 0);
+        for (of_key, number) in entries.chunk_by_mut(is_same_key).zip(0..) {
+            let end = usize::from(of_key[0].key) + 1;
+            let mut shared = usize::MAX;
+            for next in keys.take(end - taken).iter() {
+                next.apply(&mut key);
+                shared = shared.min(next.shared);
+            }
+            kept.push(Delta::of(&key, shared));
+            of_key.iter_mut().for_each(|entry| entry.key = number);
+            taken = end;
+        }
+        Leaf::of(&[Piece::Many(kept.keys())], entries, continues)
     }
 
-    /// Builds a leaf of `entries` and of `count` keys. Each key must have an entry.
+    /// Builds a leaf. Each key must have an entry.
     #[inline]
-    pub(super) fn of<'a>(
-        count: usize,
-        key: impl Fn(usize) -> KeyRef<'a>,
-        entries: &[Entry],
-        continues: bool,
-    ) -> Self {
+    pub(super) fn of(keys: &[Piece<'_>], entries: &[Entry], continues: bool) -> Self {
         let layout = EntriesLayout::default().with(entries.iter());
         let write = |rows: &mut EntriesWriter<'_>| entries.iter().for_each(|one| rows.push(one));
         let newest = entries.iter().map(|entry| entry.main).max().unwrap_or(0);
-        Leaf::filled(Keys::build(count, key), (layout, write), continues, newest)
+        Leaf::filled(keys, (layout, write), continues, newest)
     }
 
-    /// Allocates a leaf. Keys and entries each come as a layout and the function that writes them. No later
-    /// write is below main revision `base`.
+    /// Allocates a leaf. Its entries come as a layout and the function that writes them. No later write is
+    /// below main revision `base`.
     #[inline]
     pub(super) fn filled(
-        (keys, write_keys): (KeysLayout, impl FnOnce(&mut [u8])),
+        pieces: &[Piece<'_>],
         (entries, write_entries): (EntriesLayout, impl FnOnce(&mut EntriesWriter<'_>)),
         continues: bool,
         base: i64,
     ) -> Self {
+        let keys = KeysLayout::holding(pieces);
         let header = Header {
             keys,
             entries,
@@ -93,15 +96,23 @@ impl Leaf {
         let zeros = std::iter::repeat_n(0, keys.len_bytes() + entries.len_bytes());
         let mut block = Arc::from_header_and_iter(header, zeros);
         let HeaderSlice { header, slice } = Arc::get_mut(&mut block).expect("just allocated");
-        write_keys(slice);
+        keys.write(pieces, slice);
         let rows = entries.write(&mut slice[keys.len_bytes()..], write_entries);
-        header.starts = Starts::of(rows.keys());
+        header.starts = match keys.count() == rows.len() {
+            true => Starts::without_histories(rows.len()),
+            false => Starts::of(rows.keys()),
+        };
         Leaf(block)
     }
 
     #[inline(always)]
     pub(super) fn keys(&self) -> Keys<'_> {
         self.0.header.keys.of(&self.0.slice)
+    }
+
+    #[inline(always)]
+    pub(super) fn key_count(&self) -> usize {
+        self.0.header.keys.count()
     }
 
     #[inline(always)]
@@ -146,26 +157,20 @@ impl Leaf {
         self.entries().len() + self.recent().len()
     }
 
-    /// The newest entry of `key` up to revision `visible`, if its head belongs here, at `place`.
+    /// The newest entry of the key at `place` up to revision `visible`, if its head belongs here.
     #[inline]
-    pub(super) fn head(
-        &self,
-        place: Result<usize, usize>,
-        key: &[u8],
-        visible: Rev,
-    ) -> Option<Entry> {
-        match place {
-            Ok(number) => self.find(number, Rev::MAX, visible),
-            Err(above) => self.find_new_key(above, key, visible),
-        }
+    pub(super) fn head(&self, place: KeyPlace<'_>, visible: Rev) -> Option<Entry> {
+        self.find_at(place, Rev::MAX, visible)
     }
 
-    /// The entry of `key`, if it was added in place before key number `above`, up to revision `visible`.
-    pub(super) fn find_new_key(&self, above: usize, key: &[u8], visible: Rev) -> Option<Entry> {
-        let rest = self.keys().rest_of(key)?;
-        self.recent()
-            .find_new_key(above, rest, visible)
-            .map(Entry::first)
+    /// Like [`Leaf::find`], also for a key that was added in place. `visible` must not be above `wanted`.
+    #[inline]
+    pub(super) fn find_at(&self, place: KeyPlace<'_>, wanted: Rev, visible: Rev) -> Option<Entry> {
+        let Some(key) = place.new else {
+            return self.find(place.number, wanted, visible);
+        };
+        let added = self.recent().find_new_key(place.number, key, visible);
+        added.map(Entry::first)
     }
 
     /// The newest entry of key number `key` up to revision `wanted`. Only overwrites up to revision
@@ -191,12 +196,6 @@ impl Leaf {
         partition_point(start..end, |at| self.entries().at(at).rev() > newest)..end
     }
 
-    /// Whether key number `number` is `key`, and its head is here.
-    #[inline]
-    pub(super) fn has_head(&self, number: usize, key: &[u8]) -> bool {
-        (number > 0 || !self.continues()) && self.keys().has_at(number, key)
-    }
-
     /// Adds an overwrite in place. `None` if the key is not alive, or there is no space. The leaf must have
     /// the head of the key.
     #[inline]
@@ -214,19 +213,24 @@ impl Leaf {
     }
 
     /// Writes `key`, which belongs before key number `above`, in place, and returns its entry. `None` if it
-    /// was added in place before, lacks the prefix of the others, or there is no space.
-    pub(super) fn add_key(&self, above: usize, key: &[u8], rev: Rev) -> Option<Entry> {
-        let rest = self.keys().rest_of(key)?;
-        let is_added = self.recent().find_new_key(above, rest, Rev::MAX).is_some();
-        if is_added || self.len() >= LEAF_ENTRIES_MAX {
+    /// was added in place before, or the leaf is empty or has no space.
+    pub(super) fn add_key(&self, above: usize, key: Delta<'_>, rev: Rev) -> Option<Entry> {
+        let is_added = self.recent().find_new_key(above, key, Rev::MAX).is_some();
+        if is_added || !(1..LEAF_ENTRIES_MAX).contains(&self.len()) {
             return None;
         }
-        self.recent().add_new_key(rev, above, rest)?;
+        self.recent().add_new_key(rev, above, key)?;
         Some(Entry::first(rev))
     }
 
-    pub(super) fn key_of(&self, at: usize) -> KeyRef<'_> {
-        self.keys().get(self.entries().key(at) as usize)
+    /// Its first key, which it must have.
+    pub(super) fn first_key(&self) -> &[u8] {
+        self.keys().take_first().expect("a leaf has keys").suffix
+    }
+
+    /// Its last key, which it must have.
+    pub(super) fn last_key(&self) -> Vec<u8> {
+        self.keys().whole(self.key_count() - 1)
     }
 
     /// The key number of the entry before entry `at`, which may be in the previous leaf.
@@ -240,7 +244,7 @@ impl Leaf {
     /// The position of the first entry of key number `key`, or where it would be.
     #[inline]
     pub(super) fn start_of(&self, key: usize) -> usize {
-        match key == self.keys().len() {
+        match key == self.key_count() {
             true => self.entries().len(),
             false => self.0.header.starts.of_key(key),
         }
@@ -248,9 +252,10 @@ impl Leaf {
 
     /// The position of the first entry at or after (`key`, `rev`).
     pub(super) fn lower_bound(&self, key: &[u8], rev: Rev) -> usize {
-        match self.keys().find(key) {
-            Err(above) => self.start_of(above),
-            Ok(number) => self.history_up_to(number, rev).start,
+        let KeyPlace { number, new } = self.keys().find(key);
+        match new {
+            Some(_) => self.start_of(number),
+            None => self.history_up_to(number, rev).start,
         }
     }
 
@@ -273,15 +278,19 @@ impl Leaf {
     /// Whether its last write in place was a new key behind those of its entries.
     pub(super) fn was_appended_to(&self) -> bool {
         let last = self.recent().all().last();
-        matches!(last, Some(Write::NewKey(new)) if new.position() == self.keys().len())
+        matches!(last, Some(Write::NewKey(new)) if new.position() == self.key_count())
     }
 
     /// Splits off the right part of a leaf without recent writes. `came_last` says that its last key was
     /// written last.
     pub(super) fn split_off(&mut self, came_last: bool) -> Split {
         let (at, entries) = (self.split_point(came_last), self.entries());
-        let sep = Sep::between(self.key_of(at - 1), self.key_of(at), entries.at(at).rev());
         let right = self.part(at..entries.len(), entries.key(at - 1) == entries.key(at));
+        let shared = match right.continues() {
+            true => right.first_key().len(),
+            false => self.keys().shared(entries.key(at).into()),
+        };
+        let sep = Sep::before(right.first_key(), shared, entries.at(at).rev());
         *self = self.part(0..at, self.continues());
         (sep, Child::new(right))
     }
@@ -292,42 +301,53 @@ impl Leaf {
         let [first, last] = [part.start, part.end - 1].map(|at| usize::from(entries.key(at)));
         let layout = entries.layout().of_part(part.len());
         let write = |rows: &mut EntriesWriter<'_>| rows.extend(entries, part, -(first as i8));
-        let keys = self.keys().part(first..last + 1);
-        Leaf::filled(keys, (layout, write), continues, self.recent().base())
+        let (first_key, mut keys) = (self.keys().whole(first), self.keys());
+        keys.take(first + 1);
+        let keys = [
+            Piece::One(Delta::of(&first_key, 0)),
+            Piece::Many(keys.take(last - first)),
+        ];
+        Leaf::filled(&keys, (layout, write), continues, self.recent().base())
     }
 
-    /// Where to split: at the border between two keys that is nearest to the middle. If the new entry
+    /// Where to split: between two keys near the middle, those with the shortest separator. If the new entry
     /// belongs to the last key and is its only one, nearer to the end, so that keys in ascending order
     /// nearly fill the leaves instead of halving them. If there is only one key, after its head, for
     /// the same reason: new entries of a key are inserted at its front.
     fn split_point(&self, came_last: bool) -> usize {
         let entries = self.entries();
         let len = entries.len();
-        let last = entries.key(len - 1);
-        let wanted = match came_last && entries.key(len - 2) != last {
-            true => filled(LEAF_ENTRIES_MAX),
-            false => len / 2,
+        let is_border = |at: &usize| entries.key(at - 1) != entries.key(*at);
+        let (wanted, leeway) = match came_last && is_border(&(len - 1)) {
+            true => (filled(LEAF_ENTRIES_MAX).min(len - 1), 0),
+            false => (len / 2, len / 8),
         };
-        let border = |at: &usize| entries.key(at - 1) != entries.key(*at);
-        (1..len)
-            .filter(border)
-            .min_by_key(|at| at.abs_diff(wanted))
-            .unwrap_or(1)
+        let shared = |at| self.keys().shared(entries.key(at).into());
+        let near = (wanted - leeway..wanted + leeway + 1).filter(is_border);
+        let nearest = || {
+            (1..len)
+                .filter(is_border)
+                .min_by_key(|at| at.abs_diff(wanted))
+        };
+        let shortest = near.min_by_key(|at| (shared(*at), at.abs_diff(wanted)));
+        shortest.or_else(nearest).unwrap_or(1)
     }
 
     /// Joins this leaf with the next one, which may continue the last key of this one.
     pub(super) fn join(&self, next: &Leaf) -> Leaf {
         let (own, next) = (self.as_of(Rev::MAX), next.as_of(Rev::MAX));
-        let shared = usize::from(next.continues());
-        let mut keys = Vec::from_iter(own.keys().iter());
-        let base = (keys.len() - shared) as u16;
-        keys.extend(next.keys().iter().skip(shared));
+        let (mut keys, mut later) = (vec![Piece::Many(own.keys())], next.keys());
+        if let Some(first) = later.take_first().filter(|_| !next.continues()) {
+            keys.push(Piece::One(Delta::between(&own.last_key(), first.suffix)));
+        }
+        keys.push(Piece::Many(later));
+        let base = own.key_count() as u16 - u16::from(next.continues());
         let mut entries = Vec::from_iter(own.entries().iter());
         entries.extend(next.entries().iter().map(|entry| Entry {
             key: entry.key + base,
             ..entry
         }));
-        Leaf::pack(&keys, &entries, self.continues())
+        Leaf::of(&keys, &entries, self.continues())
     }
 
     /// The size of its block, with the reference count.

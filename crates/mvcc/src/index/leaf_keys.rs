@@ -1,328 +1,420 @@
-//! The distinct keys of a leaf, in order, with their common prefix stored once.
+//! The distinct keys of a leaf, in order, each as its difference from the one before (front coding).
 //!
 //! ```text
-//! prefix | the rest of each key | borders: where the prefix and each rest end
+//! for each key: bytes shared with the one before | length of its suffix
+//! the suffixes
 //! ```
-//! A border has as few bytes as the last one needs. Borders and the heads of keys are read and written as
-//! whole words, so at least [`HEAD_BYTES`] of the block must follow, and be written later.
+//! The numbers have one byte each, or four if a key is longer than that can count.
+//!
+//! Invariant: a key shares as many bytes as it can, and the first shares none. So a search passes most keys by
+//! that number and one byte, and a new key changes only the one behind it.
 
-use super::KeyRef;
-use bytes::BufMut as _;
+use super::key::{Delta, KeyPlace};
+use bytes::BufMut;
 use std::cmp::Ordering;
-use std::hint::select_unpredictable;
-use std::ops::Range;
-use tenet_base::key_head::{HEAD_BYTES, head};
+use tenet_base::key_head::common_len;
 
-/// The most bytes of a border.
-const BORDER_BYTES_MAX: usize = size_of::<u32>();
-
-/// Where the parts of the keys are in a block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct KeysLayout {
-    /// Where the borders begin.
-    bytes: u32,
-    count: u8,
-    border_bytes: u8,
+/// How the two numbers of a key are stored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Width {
+    #[default]
+    Narrow,
+    Wide,
 }
 
-impl KeysLayout {
-    #[inline]
-    fn new(bytes: usize, count: usize) -> KeysLayout {
-        let bytes = u32::try_from(bytes).expect("a leaf's keys fit in 4 GB");
-        KeysLayout {
-            bytes,
-            count: count as u8,
-            border_bytes: ((bytes | 1).ilog2() / 8 + 1) as u8,
+impl Width {
+    #[inline(always)]
+    fn of(key: Delta<'_>) -> Width {
+        match key.shared + key.suffix.len() > usize::from(u8::MAX) {
+            true => Width::Wide,
+            false => Width::Narrow,
         }
     }
 
     #[inline(always)]
-    pub(super) fn len_bytes(self) -> usize {
-        self.offset_of_border(usize::from(self.count) + 1)
+    fn row_bytes(self) -> usize {
+        match self {
+            Width::Narrow => 2,
+            Width::Wide => 8,
+        }
     }
 
     #[inline(always)]
-    fn offset_of_border(self, at: usize) -> usize {
-        self.bytes as usize + at * usize::from(self.border_bytes)
+    fn put_row(self, key: Delta<'_>, rows: &mut impl BufMut) {
+        let (shared, len) = (key.shared, key.suffix.len());
+        match self {
+            Width::Narrow => rows.put_slice(&[shared as u8, len as u8]),
+            Width::Wide => rows.put_u64_le(shared as u64 | (len as u64) << 32),
+        }
+    }
+}
+
+/// The shared bytes and the length of the suffix, from each row of `BYTES`.
+#[inline(always)]
+fn read_rows<const BYTES: usize>(rows: &[u8]) -> impl ExactSizeIterator<Item = [usize; 2]> {
+    rows.as_chunks::<BYTES>().0.iter().map(|row| {
+        let number = |bytes: &[u8]| bytes.iter().rfold(0, |high, low| high << 8 | *low as usize);
+        [number(&row[..BYTES / 2]), number(&row[BYTES / 2..])]
+    })
+}
+
+/// Where the parts of the keys are in a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct KeysLayout {
+    bytes: u32,
+    count: u8,
+    width: Width,
+}
+
+/// Some of the keys of a new leaf.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Piece<'a> {
+    One(Delta<'a>),
+    /// These are copied as bytes.
+    Many(Keys<'a>),
+}
+
+impl KeysLayout {
+    /// The smallest that holds these.
+    #[inline]
+    pub(super) fn holding(pieces: &[Piece<'_>]) -> KeysLayout {
+        let (mut count, mut bytes, mut width) = (0, 0, Width::Narrow);
+        for piece in pieces {
+            let (keys, suffixes, its_width) = match *piece {
+                Piece::One(key) => (1, key.suffix, Width::of(key)),
+                Piece::Many(keys) => (keys.len(), keys.suffixes, keys.least_width()),
+            };
+            (count, bytes, width) = (count + keys, bytes + suffixes.len(), width.max(its_width));
+        }
+        let bytes = u32::try_from(bytes + count * width.row_bytes());
+        KeysLayout {
+            bytes: bytes.expect("a leaf's keys fit in 4 GB"),
+            count: count as u8,
+            width,
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn count(self) -> usize {
+        self.count.into()
+    }
+
+    #[inline(always)]
+    pub(super) fn len_bytes(self) -> usize {
+        self.bytes as usize
+    }
+
+    /// Writes the pieces that it was made for.
+    #[inline]
+    pub(super) fn write(self, pieces: &[Piece<'_>], block: &mut [u8]) {
+        let (mut rows, mut suffixes) = block.split_at_mut(self.count() * self.width.row_bytes());
+        for piece in pieces {
+            match *piece {
+                Piece::One(key) => {
+                    self.width.put_row(key, &mut rows);
+                    suffixes.put_slice(key.suffix);
+                }
+                Piece::Many(keys) => {
+                    keys.put_rows(self.width, &mut rows);
+                    suffixes.put_slice(keys.suffixes);
+                }
+            }
+        }
     }
 
     /// The keys in a block that was written with this layout.
     #[inline(always)]
     pub(super) fn of(self, block: &[u8]) -> Keys<'_> {
-        let layout = self;
-        Keys { block, layout }
-    }
-
-    /// The place for the bytes of the keys, and a function that appends a border.
-    #[inline(always)]
-    fn writers(self, block: &mut [u8]) -> (&mut [u8], impl FnMut(usize)) {
-        let (bytes, borders) = block.split_at_mut(self.bytes as usize);
-        let mut at = 0;
-        (bytes, move |border| {
-            borders[at..at + BORDER_BYTES_MAX].copy_from_slice(&(border as u32).to_le_bytes());
-            at += usize::from(self.border_bytes);
-        })
+        let (width, block) = (self.width, &block[..self.len_bytes()]);
+        let (rows, suffixes) = block.split_at(self.count() * width.row_bytes());
+        Keys {
+            rows,
+            suffixes,
+            width,
+        }
     }
 }
 
-/// The keys of a leaf. New ones are returned as a layout and the function that writes them into a block.
+/// The keys of a leaf, or some that follow each other.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Keys<'a> {
-    block: &'a [u8],
-    layout: KeysLayout,
+    rows: &'a [u8],
+    suffixes: &'a [u8],
+    width: Width,
 }
 
 impl<'a> Keys<'a> {
-    /// Builds `count` keys, which ascend with their numbers.
-    #[inline]
-    pub(super) fn build(
-        count: usize,
-        key: impl Fn(usize) -> KeyRef<'a>,
-    ) -> (KeysLayout, impl FnOnce(&mut [u8])) {
-        let edges = count.checked_sub(1).map(|last| [key(0), key(last)]);
-        let [first, last] = edges.unwrap_or([KeyRef::of(&[]); 2]);
-        let prefix = first.common_len(&last);
-        let rests: usize = (0..count).map(|at| key(at).len() - prefix).sum();
-        let layout = KeysLayout::new(prefix + rests, count);
-        (layout, move |block: &mut [u8]| {
-            let (mut bytes, mut push_border) = layout.writers(block);
-            first.copy_part(0..prefix, &mut bytes);
-            push_border(prefix);
-            for key in (0..count).map(key) {
-                key.copy_part(prefix..key.len(), &mut bytes);
-                push_border(prefix + rests - bytes.len());
-            }
-        })
-    }
-
-    /// A copy of the keys with these numbers, at least one.
-    #[inline]
-    pub(super) fn part(self, part: Range<usize>) -> (KeysLayout, impl FnOnce(&mut [u8])) {
-        let first = self.rest(part.start);
-        let common = KeyRef::of(first).common_with(self.rest(part.end - 1));
-        let rests = self.border(part.end) - self.border(part.start);
-        let len = self.border(0) + rests - (part.len() - 1) * common;
-        let layout = KeysLayout::new(len, part.len());
-        (layout, move |block: &mut [u8]| {
-            let (mut bytes, mut push_border) = layout.writers(block);
-            bytes.put_slice(self.prefix());
-            bytes.put_slice(&first[..common]);
-            push_border(len - bytes.len());
-            for at in part {
-                bytes.put_slice(&self.rest(at)[common..]);
-                push_border(len - bytes.len());
-            }
-        })
-    }
-
-    /// A copy with more keys that have the prefix, each before the one at its position. They must ascend.
-    #[inline]
-    pub(super) fn with_rests(
-        self,
-        added: &[(usize, &[u8])],
-    ) -> (KeysLayout, impl FnOnce(&mut [u8])) {
-        let len = self.byte_len() + added.iter().map(|(_, rest)| rest.len()).sum::<usize>();
-        let layout = KeysLayout::new(len, self.len() + added.len());
-        (layout, move |mut block: &mut [u8]| {
-            if added.is_empty() {
-                return block.put_slice(&self.block[..layout.len_bytes()]);
-            }
-            let (mut bytes, mut push_border) = layout.writers(block);
-            bytes.put_slice(self.prefix());
-            let (mut from, mut shift) = (0, 0);
-            for (to, rest) in added.iter().copied().chain([(self.len(), &[][..])]) {
-                bytes.put_slice(&self.block[self.border(from)..self.border(to)]);
-                bytes.put_slice(rest);
-                (from..to + 1).for_each(|at| push_border(self.border(at) + shift));
-                (from, shift) = (to, shift + rest.len());
-            }
-        })
-    }
-
-    /// `key` without the prefix, if there are keys and it has their prefix.
-    #[inline]
-    pub(super) fn rest_of(self, key: &[u8]) -> Option<&[u8]> {
-        key.strip_prefix(self.prefix()).filter(|_| self.len() > 0)
-    }
-
-    /// The key with this rest.
-    #[inline]
-    pub(super) fn with_prefix(self, rest: &'a [u8]) -> KeyRef<'a> {
-        let prefix = self.prefix();
-        KeyRef { prefix, rest }
-    }
-
+    #[inline(always)]
     pub(super) fn len(self) -> usize {
-        self.layout.count.into()
+        self.rows.len() >> self.width.row_bytes().ilog2()
     }
 
-    /// The number of bytes stored for all keys.
+    /// The number of bytes stored for their suffixes.
+    #[inline]
     pub(super) fn byte_len(self) -> usize {
-        self.layout.bytes as usize
-    }
-
-    /// The total length of all keys without a shared prefix: an upper bound for a join, whatever
-    /// prefix its keys have in common.
-    pub(super) fn full_len(self) -> usize {
-        self.byte_len() + self.len().saturating_sub(1) * self.prefix().len()
-    }
-
-    /// Where the rest of key number `at` begins.
-    #[inline(always)]
-    fn border(self, at: usize) -> usize {
-        let at = self.layout.offset_of_border(at);
-        let word = self.block[at..at + BORDER_BYTES_MAX]
-            .try_into()
-            .expect("a whole word");
-        (u64::from(u32::from_le_bytes(word)) & !(u64::MAX << (8 * self.layout.border_bytes)))
-            as usize
+        self.suffixes.len()
     }
 
     #[inline(always)]
-    pub(super) fn prefix(self) -> &'a [u8] {
-        &self.block[..self.border(0)]
+    fn row(self, at: usize) -> Option<[usize; 2]> {
+        match self.width {
+            Width::Narrow => read_rows::<2>(self.rows.get(2 * at..)?).next(),
+            Width::Wide => read_rows::<8>(self.rows.get(8 * at..)?).next(),
+        }
     }
 
-    #[inline(always)]
-    fn span(self, at: usize) -> Range<usize> {
-        assert!(at < self.len(), "a leaf has no key of this number");
-        self.border(at)..self.border(at + 1)
-    }
-
-    #[inline(always)]
-    fn rest(self, at: usize) -> &'a [u8] {
-        &self.block[self.span(at)]
-    }
-
-    /// The [`head`] of a key's rest, with one load.
-    #[inline(always)]
-    fn head(self, at: usize) -> u64 {
-        let span = self.span(at);
-        let behind = u64::MAX.unbounded_shr(8 * span.len().min(HEAD_BYTES) as u32);
-        head(&self.block[span.start..][..HEAD_BYTES]) & !behind
-    }
-
-    #[inline(always)]
-    pub(super) fn get(self, at: usize) -> KeyRef<'a> {
-        self.with_prefix(self.rest(at))
-    }
-
-    pub(super) fn iter(self) -> impl Iterator<Item = KeyRef<'a>> {
-        (0..self.len()).map(move |at| self.get(at))
-    }
-
-    /// Whether there is a key number `at`, and it is `key`.
+    /// The bytes that key number `at` shares with the one before.
     #[inline]
-    pub(super) fn has_at(self, at: usize, key: &[u8]) -> bool {
-        at < self.len() && key.strip_prefix(self.prefix()) == Some(self.rest(at))
+    pub(super) fn shared(self, at: usize) -> usize {
+        self.row(at).expect("a leaf has this key")[0]
     }
 
-    /// Whether `key` is between key number `at` and the one before it, and so belongs to this leaf.
+    /// Removes the first key.
+    #[inline(always)]
+    pub(super) fn take_first(&mut self) -> Option<Delta<'a>> {
+        let [shared, len] = self.row(0)?;
+        let (suffix, later) = self.suffixes.split_at(len);
+        (self.rows, self.suffixes) = (&self.rows[self.width.row_bytes()..], later);
+        Some(Delta { shared, suffix })
+    }
+
+    /// Removes so many of the first keys.
     #[inline]
-    pub(super) fn has_gap_at(self, at: usize, key: &[u8]) -> bool {
-        let is_between = |rest| self.rest(at - 1) < rest && rest < self.rest(at);
-        (1..self.len()).contains(&at) && self.rest_of(key).is_some_and(is_between)
-    }
-
-    /// The number of `key`, or as an error that of the first key above it.
-    pub(super) fn find(self, key: &[u8]) -> Result<usize, usize> {
-        let prefix = self.prefix();
-        let Some(rest) = key.strip_prefix(prefix) else {
-            // Without the prefix it sorts before or after all keys.
-            return Err(if key < prefix { 0 } else { self.len() });
+    pub(super) fn take(&mut self, count: usize) -> Keys<'a> {
+        let mut first = *self;
+        (first.rows, self.rows) = self.rows.split_at(count * self.width.row_bytes());
+        let bytes = match self.width {
+            Width::Narrow => read_rows::<2>(first.rows).map(|[_, len]| len).sum(),
+            Width::Wide => read_rows::<8>(first.rows).map(|[_, len]| len).sum(),
         };
-        let wanted = head(rest);
-        // The first key with this head is nearly always the only one.
-        let mut low = self.heads_below(wanted);
-        let (mut middle, mut high) = (low, self.len());
-        while low < high {
-            let by_head = self.head(middle).cmp(&wanted);
-            match by_head.then_with(|| self.rest(middle).cmp(rest)) {
-                Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Ok(middle),
-                Ordering::Greater => high = middle,
-            }
-            middle = usize::midpoint(low, high);
-        }
-        Err(low)
+        (first.suffixes, self.suffixes) = self.suffixes.split_at(bytes);
+        first
     }
 
-    /// The number of keys with a smaller head. The search has no branch that could be mispredicted.
     #[inline]
-    fn heads_below(self, wanted: u64) -> usize {
-        let (mut low, mut candidates) = (0, self.len() + 1);
-        while candidates > 1 {
-            let half = candidates / 2;
-            low = select_unpredictable(self.head(low + half - 1) < wanted, low + half, low);
-            candidates -= half;
+    pub(super) fn iter(mut self) -> impl Iterator<Item = Delta<'a>> {
+        std::iter::from_fn(move || self.take_first())
+    }
+
+    #[inline(always)]
+    fn least_width(self) -> Width {
+        match self.width {
+            Width::Narrow => Width::Narrow,
+            Width::Wide => self.iter().map(Width::of).max().unwrap_or_default(),
         }
-        low
+    }
+
+    #[inline(always)]
+    fn put_rows(self, width: Width, rows: &mut impl BufMut) {
+        match width == self.width {
+            true => rows.put_slice(self.rows),
+            false => self.iter().for_each(|key| width.put_row(key, rows)),
+        }
+    }
+
+    /// Key number `at` of a leaf. It is filled from its end, so that each byte is copied once.
+    pub(super) fn whole(mut self, at: usize) -> Vec<u8> {
+        let [shared, len] = self.row(at).expect("a leaf has this key");
+        let (keys, mut key) = (self.take(at + 1), vec![0; shared + len]);
+        let (mut start, mut missing) = (keys.byte_len(), key.len());
+        for [shared, len] in (0..at + 1).rev().filter_map(|at| keys.row(at)) {
+            start -= len;
+            if shared < missing {
+                key[shared..missing].copy_from_slice(&keys.suffixes[start..][..missing - shared]);
+                missing = shared;
+            }
+        }
+        key
+    }
+
+    /// Passes the pieces of a leaf's keys with new ones between them to `push`: at most three for each new key,
+    /// and one more. These must ascend, each with the number and the difference of its [`KeyPlace`].
+    #[inline]
+    pub(super) fn with_new(
+        mut self,
+        new: impl Iterator<Item = (usize, Delta<'a>)>,
+        mut push: impl FnMut(Piece<'a>),
+    ) {
+        let (mut new, mut taken) = (new.peekable(), 0);
+        while let Some((number, mut last)) = new.next() {
+            if number > taken {
+                push(Piece::Many(self.take(number - taken)));
+            }
+            push(Piece::One(last));
+            while let Some((_, next)) = new.next_if(|(its_number, _)| *its_number == number) {
+                push(Piece::One(next.after(last)));
+                last = next;
+            }
+            taken = number;
+            let mut behind = self;
+            if let Some(next) = behind.take_first()
+                && let changed = next.after(last)
+                && changed.shared != next.shared
+            {
+                push(Piece::One(changed));
+                (self, taken) = (behind, number + 1);
+            }
+        }
+        push(Piece::Many(self));
+    }
+
+    /// The place of `key` among those of a leaf.
+    #[inline]
+    pub(super) fn find(self, key: &[u8]) -> KeyPlace<'_> {
+        let (number, shared) = match self.width {
+            Width::Narrow => search::<2>(self.rows, self.suffixes, key),
+            Width::Wide => search::<8>(self.rows, self.suffixes, key),
+        };
+        match shared {
+            Some(shared) => KeyPlace::new_key(number, Delta::of(key, shared)),
+            None => KeyPlace::present(number),
+        }
+    }
+}
+
+/// The number of the first key that is not below `key`. If that is another, also the bytes that `key` shares with
+/// the one before.
+///
+/// Of two keys above a third, that one is lower which shares more with it, or else has the lower byte behind
+/// that (Conner's offset-value coding). Only where both are equal are the keys compared, from there on.
+fn search<const BYTES: usize>(rows: &[u8], suffixes: &[u8], key: &[u8]) -> (usize, Option<usize>) {
+    let code = |shared: usize, byte: u8| i64::from(byte) - ((shared as i64) << 8);
+    let mut rows = read_rows::<BYTES>(rows);
+    let (count, mut start, mut matched) = (rows.len(), 0, 0);
+    let Some([_, mut len]) = rows.next() else {
+        return (0, Some(0));
+    };
+    loop {
+        let (suffix, rest) = (&suffixes[start..start + len], &key[matched..]);
+        let common = common_len(suffix, rest);
+        match rest.get(common).cmp(&suffix.get(common)) {
+            Ordering::Less => return (count - rows.len() - 1, Some(matched)),
+            Ordering::Equal => return (count - rows.len() - 1, None),
+            Ordering::Greater => matched += common,
+        }
+        let wanted = code(matched, rest[common]);
+        let reached = rows.find_map(|[shared, next_len]| {
+            start += std::mem::replace(&mut len, next_len);
+            Some(code(shared, suffixes[start])).filter(|code| *code >= wanted)
+        });
+        if reached != Some(wanted) {
+            return (
+                count - rows.len() - usize::from(reached.is_some()),
+                Some(matched),
+            );
+        }
+    }
+}
+
+/// Collects the keys of a new leaf.
+#[derive(Debug, Default)]
+pub(super) struct KeysBuilder {
+    rows: Vec<u8>,
+    suffixes: Vec<u8>,
+    width: Width,
+}
+
+impl KeysBuilder {
+    #[inline(always)]
+    pub(super) fn push(&mut self, key: Delta<'_>) {
+        if Width::of(key) > self.width {
+            self.widen();
+        }
+        self.width.put_row(key, &mut self.rows);
+        key.append_suffix(&mut self.suffixes);
+    }
+
+    #[cold]
+    fn widen(&mut self) {
+        let mut rows = Vec::new();
+        self.keys().put_rows(Width::Wide, &mut rows);
+        (self.rows, self.width) = (rows, Width::Wide);
+    }
+
+    #[inline(always)]
+    pub(super) fn keys(&self) -> Keys<'_> {
+        Keys {
+            rows: &self.rows,
+            suffixes: &self.suffixes,
+            width: self.width,
+        }
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.rows.clear();
+        self.suffixes.clear();
+        self.width = Width::Narrow;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
     use tenet_base::Rng as _;
     use tenet_base::world::SplitMix64;
 
-    fn written((layout, write): (KeysLayout, impl FnOnce(&mut [u8]))) -> (KeysLayout, Vec<u8>) {
-        let mut block = vec![0; layout.len_bytes() + HEAD_BYTES];
-        write(&mut block);
-        block[layout.len_bytes()..].fill(0xff);
+    fn written(pieces: &[Piece<'_>]) -> (KeysLayout, Vec<u8>) {
+        let layout = KeysLayout::holding(pieces);
+        let mut block = vec![0xff; layout.len_bytes()];
+        layout.write(pieces, &mut block);
         (layout, block)
     }
 
     fn built(list: &[Vec<u8>]) -> (KeysLayout, Vec<u8>) {
-        written(Keys::build(list.len(), |at| KeyRef::of(&list[at])))
-    }
-
-    #[test]
-    fn borders_grow_with_the_keys() {
-        for (bytes, border_bytes) in [(1 << 8, 1), (1 << 16, 2), (1 << 24, 3)] {
-            let list = [vec![1], vec![2], vec![3; bytes - 2]];
-            let (before, block) = built(&list[1..]);
-            let (after, block) = written(before.of(&block).with_rests(&[(0, &list[0])]));
-            assert_eq!(
-                [before.border_bytes, after.border_bytes - 1],
-                [border_bytes; 2]
-            );
-            assert!(after.of(&block).iter().map(KeyRef::to_vec).eq(list));
+        let (mut builder, mut last) = (KeysBuilder::default(), &[][..]);
+        for key in list {
+            builder.push(Delta::between(last, key));
+            last = key;
         }
+        written(&[Piece::Many(builder.keys())])
     }
 
-    /// With leaves of the real size, empty keys, zeros, and keys that differ only behind their heads.
     #[test]
-    fn keys_are_found_as_in_a_sorted_list() {
+    fn only_a_leaf_with_a_long_key_has_wide_numbers() {
+        let list = [
+            vec![1; 255],
+            vec![1; 256],
+            vec![1; 1 << 17],
+            vec![2; 1 << 17],
+        ];
+        let (layout, block) = built(&list);
+        assert!((0..4).all(|at| layout.of(&block).find(&list[at]) == KeyPlace::present(at)));
+        let bytes = [1, 2].map(|count| written(&[Piece::Many(layout.of(&block).take(count))]).1);
+        assert_eq!(bytes.map(|block| block.len()), [2 + 255, 2 * 8 + 256]);
+    }
+
+    /// With leaves of the real size, empty keys, zeros, and lengths around what a byte can count.
+    #[test]
+    fn keys_are_found_and_added_as_in_a_sorted_list() {
         let mut rng = SplitMix64::new(1);
-        for _ in 0..300 {
-            let stems = [0, 3, 12].map(|len| vec![1; rng.below(len + 1) as usize]);
+        for longest_stem in [12, 246].into_iter().cycle().take(600) {
+            let stems = [0, rng.below(4), longest_stem].map(|len| vec![1; len as usize]);
             let mut list = Vec::<Vec<u8>>::new();
-            for _ in 0..100 {
+            while list.len() < 65 {
                 let (layout, block) = built(&list);
                 let keys = layout.of(&block);
-                assert_eq!(Vec::from_iter(keys.iter().map(KeyRef::to_vec)), list);
-                let mut key = stems[rng.below(3) as usize].clone();
-                key.extend((0..rng.below(11)).map(|_| [0, 0, 0, 0, 1, 255][rng.below(6) as usize]));
-                let found = list.binary_search(&key);
-                assert_eq!(keys.find(&key), found, "{key:?} in {list:?}");
-                let at = found.unwrap_or_else(|above| above);
-                assert_eq!(keys.has_at(at, &key), found.is_ok());
-                let is_gap = |gap: &usize| keys.has_gap_at(*gap, &key);
-                let inside = found.err().filter(|at| (1..list.len()).contains(at));
-                assert!((0..list.len() + 2).filter(is_gap).eq(inside));
-                for part in [0..at, at..list.len()]
-                    .into_iter()
-                    .filter(|part| !part.is_empty())
-                {
-                    assert_eq!(written(keys.part(part.clone())), built(&list[part]));
+                assert_eq!(
+                    Vec::from_iter((0..keys.len()).map(|at| keys.whole(at))),
+                    list
+                );
+                let drawn = BTreeSet::from_iter((0..rng.below(9)).map(|_| {
+                    let mut key = stems[rng.below(3) as usize].clone();
+                    let len = rng.below(11);
+                    key.extend((0..len).map(|_| [0, 0, 0, 0, 1, 255][rng.below(6) as usize]));
+                    key
+                }));
+                let places = Vec::from_iter(drawn.iter().map(|key| keys.find(key)));
+                assert!(places.is_sorted_by(|one, next| one < next));
+                for (key, place) in drawn.iter().zip(&places) {
+                    let found = place.new.map_or(Ok(place.number), |_| Err(place.number));
+                    assert_eq!(found, list.binary_search(key), "{key:?} in {list:?}");
                 }
-                if found.is_err() {
-                    list.insert(at, key);
-                    if let Some(rest) = keys.rest_of(&list[at]) {
-                        assert_eq!(written(keys.with_rests(&[(at, rest)])), built(&list));
-                    }
-                }
+                let mut pieces = Vec::new();
+                let new = places.iter().filter_map(|at| Some((at.number, at.new?)));
+                keys.with_new(new, |piece| pieces.push(piece));
+                list = Vec::from_iter(&drawn | &BTreeSet::from_iter(list));
+                assert_eq!(written(&pieces), built(&list));
             }
         }
     }

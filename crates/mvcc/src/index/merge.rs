@@ -4,7 +4,7 @@
 
 use super::entries::EntriesWriter;
 use super::recent::{RECENT_BYTES, WRITES_MAX, Write};
-use super::{Entry, KeyRef, LEAF_ENTRIES_MAX, Leaf};
+use super::{Entry, KeyPlace, LEAF_ENTRIES_MAX, Leaf};
 use arrayvec::ArrayVec;
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -16,18 +16,8 @@ type List<T> = ArrayVec<T, { WRITES_MAX + 1 }>;
 /// An entry that is added to a leaf.
 #[derive(Clone, Copy)]
 struct Addition<'a> {
-    /// The number of the first key of the leaf that is not below its key.
-    number: usize,
-    key: AddedKey<'a>,
+    place: KeyPlace<'a>,
     entry: Entry,
-}
-
-/// The key of an addition, ordered among those with the same number.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum AddedKey<'a> {
-    /// One that the leaf lacks, without the prefix.
-    New(&'a [u8]),
-    Present,
 }
 
 impl Leaf {
@@ -40,57 +30,42 @@ impl Leaf {
         }
     }
 
-    /// A copy with all recent writes among its entries, and with a new head for `key`, which belongs at
-    /// `place`. It may be too large.
-    pub(super) fn with_head(&self, place: Result<usize, usize>, key: &[u8], entry: Entry) -> Leaf {
-        let (number, key) = match (place, self.keys().rest_of(key)) {
-            (Ok(number), _) => (number, AddedKey::Present),
-            (Err(above), Some(rest)) => (above, AddedKey::New(rest)),
-            (Err(above), None) => return self.as_of(Rev::MAX).with_edge(above == 0, key, entry),
-        };
-        self.merged(Rev::MAX, Some(Addition { number, key, entry }))
-    }
-
-    /// A copy with a new first or last key, which changes the prefix.
-    fn with_edge(&self, is_first: bool, key: &[u8], entry: Entry) -> Leaf {
-        let keys = Vec::from_iter(self.keys().iter().chain([KeyRef::of(key)]));
-        let key = self.keys().len() as u16;
-        let mut entries = Vec::from_iter(self.entries().iter().chain([Entry { key, ..entry }]));
-        entries.rotate_right(is_first.into());
-        Leaf::pack(&keys, &entries, self.continues())
+    /// A copy with all recent writes among its entries, and with a new head for the key at `place`. It may be
+    /// too large.
+    pub(super) fn with_head(&self, place: KeyPlace<'_>, entry: Entry) -> Leaf {
+        self.merged(Rev::MAX, Some(Addition { place, entry }))
     }
 
     fn merged(&self, newest: Rev, last: Option<Addition<'_>>) -> Leaf {
-        let mut rests = [0; RECENT_BYTES];
+        let mut suffixes = [0; RECENT_BYTES];
         let mut added = List::new();
-        added.extend(self.additions(newest, &mut rests));
+        added.extend(self.additions(newest, &mut suffixes));
         added.extend(last);
         let base = added.last().map_or(0, |last| last.entry.main);
         let mut added = List::from_iter(&added);
-        added.sort_unstable_by_key(|one| (one.number, one.key, Reverse(one.entry.rev())));
-        let by_key = added.chunk_by(|one, next| (one.number, one.key) == (next.number, next.key));
-        let new_keys = List::from_iter(by_key.clone().filter_map(|of_key| match of_key[0].key {
-            AddedKey::New(rest) => Some((of_key[0].number, rest)),
-            AddedKey::Present => None,
-        }));
+        added.sort_unstable_by_key(|one| (&one.place, Reverse(one.entry.rev())));
+        let by_key = added.chunk_by(|one, next| one.place == next.place);
+        let places = by_key.clone().map(|of_key| of_key[0].place);
+        let new_keys = places.filter_map(|place| Some((place.number, place.new?)));
+        let mut keys = ArrayVec::<_, { 3 * (WRITES_MAX + 1) + 1 }>::new();
+        self.keys().with_new(new_keys, |piece| keys.push(piece));
         let old = self.entries();
         let layout = old.layout().with(added.iter().map(|one| &one.entry));
         let write = |rows: &mut EntriesWriter<'_>| {
             let (mut copied, mut new_keys) = (0, 0);
             for of_key in by_key {
-                let start = self.start_of(of_key[0].number);
+                let start = self.start_of(of_key[0].place.number);
                 rows.extend(old, copied..start, new_keys);
-                let key = of_key[0].number as u16 + new_keys as u16;
+                let key = of_key[0].place.number as u16 + new_keys as u16;
                 of_key
                     .iter()
                     .for_each(|one| rows.push(&Entry { key, ..one.entry }));
-                new_keys += i8::from(of_key[0].key != AddedKey::Present);
+                new_keys += i8::from(of_key[0].place.new.is_some());
                 copied = start;
             }
             rows.extend(old, copied..old.len(), new_keys);
         };
-        let keys = self.keys().with_rests(&new_keys);
-        Leaf::filled(keys, (layout, write), self.continues(), base)
+        Leaf::filled(&keys, (layout, write), self.continues(), base)
     }
 
     /// The recent writes up to revision `newest`, oldest first. The bytes of new keys are put into `free`.
@@ -107,21 +82,14 @@ impl Leaf {
                 let head = self.entries().at(self.start_of(number));
                 overwrites[number] += 1;
                 Addition {
-                    number,
-                    key: AddedKey::Present,
+                    place: KeyPlace::present(number),
                     entry: one.entry(&head, overwrites[number].into()),
                 }
             }
-            Write::NewKey(new) => {
-                let rest = new.rest();
-                let copy = free.split_off_mut(..rest.len()).expect("the words held it");
-                copy.copy_from_slice(&rest);
-                Addition {
-                    number: new.position(),
-                    key: AddedKey::New(copy),
-                    entry: Entry::first(new.rev),
-                }
-            }
+            Write::NewKey(new) => Addition {
+                place: KeyPlace::new_key(new.position(), new.delta(&mut free)),
+                entry: Entry::first(new.rev),
+            },
         })
     }
 }

@@ -44,7 +44,8 @@ mod visit;
 
 pub(crate) use build::{Builder, Built};
 use inner::Inner;
-pub(crate) use key::{KeyRange, KeyRef};
+use key::KeyPlace;
+pub(crate) use key::{Delta, KeyRange};
 use leaf::Leaf;
 use path::Located;
 pub(crate) use path::Path;
@@ -313,21 +314,16 @@ impl Tree {
             }
         };
         let visible = wanted.min(self.newest);
-        let end = match leaf.keys().find(key) {
-            Ok(number) => match leaf.find(number, wanted, visible) {
-                Some(entry) => return Some(entry),
-                None => number + 1,
-            },
-            Err(above) => match leaf.find_new_key(above, key, visible) {
-                Some(entry) => return Some(entry),
-                None => above,
-            },
-        };
-        let leaf = match next.filter(|_| end == leaf.keys().len())? {
+        let place = leaf.keys().find(key);
+        if let Some(entry) = leaf.find_at(place, wanted, visible) {
+            return Some(entry);
+        }
+        let end = place.number + usize::from(place.new.is_none());
+        let leaf = match next.filter(|_| end == leaf.key_count())? {
             Node::Leaf(leaf) => leaf,
             Node::Inner(inner) => inner.first_leaf(),
         };
-        let is_first = leaf.key_of(0).cmp_bytes(key).is_eq();
+        let is_first = leaf.first_key() == key;
         is_first.then(|| leaf.find(0, wanted, visible)).flatten()
     }
 
@@ -338,15 +334,15 @@ impl Tree {
 
     /// Like [`Tree::head`]. `guess` saves a search if it is right.
     pub(crate) fn head_by(&self, key: &[u8], guess: Option<Path>) -> Option<Entry> {
-        let Some(Located { path, leaf, .. }) = self.confirm(key, guess) else {
+        let Some(Located { leaf, place, .. }) = self.confirm(key, guess) else {
             return self.head(key);
         };
-        let head = leaf.head(path.place(), key, self.newest);
+        let head = leaf.head(place, self.newest);
         head.filter(|entry| !entry.tombstone)
     }
 
     #[inline(always)]
-    fn confirm(&self, key: &[u8], guess: Option<Path>) -> Option<Located<'_>> {
+    fn confirm<'a>(&'a self, key: &'a [u8], guess: Option<Path>) -> Option<Located<'a>> {
         guess?.confirmed(&self.root, key)
     }
 
@@ -354,9 +350,9 @@ impl Tree {
     /// is right.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Change {
         let located = self.locate(key, guess);
-        let in_place = located.and_then(|at| match at.path.place() {
-            Ok(_) => self.overwrite_in_place(at, rev, false),
-            Err(above) => at.leaf.add_key(above, key, rev).map(|entry| {
+        let in_place = located.and_then(|at| match at.place.new {
+            None => self.overwrite_in_place(at, rev, false),
+            Some(key) => at.leaf.add_key(at.place.number, key, rev).map(|entry| {
                 self.update_summaries(at.path, |sum| sum.add_entry(&entry, true));
                 let superseded = None;
                 Change { entry, superseded }
@@ -408,7 +404,7 @@ impl Tree {
         judge: impl FnOnce(Option<&Entry>) -> Result<Entry, E>,
     ) -> Result<(), E> {
         let (path, head) = match self.locate(key, guess) {
-            Some(at) => (Some(at.path), at.leaf.head(at.path.place(), key, Rev::MAX)),
+            Some(at) => (Some(at.path), at.leaf.head(at.place, Rev::MAX)),
             None => (None, self.find(key, i64::MAX)),
         };
         let entry = judge(head.as_ref())?;
@@ -423,7 +419,7 @@ impl Tree {
     }
 
     #[inline(always)]
-    fn locate(&self, key: &[u8], guess: Option<Path>) -> Option<Located<'_>> {
+    fn locate<'a>(&'a self, key: &'a [u8], guess: Option<Path>) -> Option<Located<'a>> {
         self.confirm(key, guess)
             .or_else(|| Path::to(&self.root, key))
     }
@@ -431,7 +427,7 @@ impl Tree {
     /// Adds an overwrite to its leaf, and flags the path to it. `None` is always safe: the leaf is copied then.
     #[inline(always)]
     fn overwrite_in_place(&self, at: Located<'_>, rev: Rev, tombstone: bool) -> Option<Change> {
-        let key = at.path.place().ok()? as u16;
+        let key = at.place.new.is_none().then_some(at.place.number as u16)?;
         let change = at.leaf.overwrite(Overwrite {
             rev,
             key,

@@ -9,7 +9,6 @@ use super::{Node, Path, Tree};
 use std::ops::Range;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::key_head::{HEAD_BYTES, head};
-use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
@@ -72,18 +71,6 @@ impl Tree {
         found
     }
 
-    /// The newest revisions that the leaves at the ends of these paths have for their keys. Nothing may
-    /// have been written since they were found.
-    pub(crate) fn revisions_at(&self, paths: &Paths) -> impl Iterator<Item = Rev> {
-        paths.paths[paths.left.clone()].iter().filter_map(|path| {
-            let number = path.place().ok()?;
-            match &path.end(&self.root)?.node {
-                Node::Leaf(leaf) => Some(leaf.find(number, Rev::MAX, Rev::MAX)?.rev()),
-                Node::Inner(_) => None,
-            }
-        })
-    }
-
     fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {
         let children = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
         // All leaves have the same depth.
@@ -97,11 +84,6 @@ impl Tree {
                 }
             }
             children.iter().for_each(|child| child.node.prefetch());
-        }
-        for ((child, key), path) in children.iter().zip(keys).zip(paths) {
-            if let Node::Leaf(leaf) = &child.node {
-                path.set_place(leaf.keys().find(key));
-            }
         }
     }
 }

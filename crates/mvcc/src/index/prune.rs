@@ -188,15 +188,13 @@ impl Prune {
                 self.dropped.push(entry.rev());
             }
         }
-        let Some(first) = kept.first() else {
+        if kept.is_empty() {
             return Change::Gone;
-        };
+        }
         if kept.len() == len {
             return Change::None;
         }
-        let continues = leaf.continues() && first.key == 0;
-        let keys = Vec::from_iter(leaf.keys().iter());
-        Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
+        Change::To(Child::new(leaf.with_only(&mut kept)))
     }
 
     /// Decides whether to keep an entry. Must be called in order.
@@ -210,11 +208,10 @@ impl Prune {
         if !entry.tombstone || entry.main == self.at {
             return true;
         }
-        let key = leaf.keys().get(entry.key as usize);
-        let goes_on = entry.key as usize == leaf.keys().len() - 1
-            && upper.is_some_and(|upper| upper.is_inside_key() && key.cmp_bytes(upper.key).is_eq());
+        let goes_on = entry.key as usize == leaf.key_count() - 1
+            && upper.is_some_and(|upper| upper.is_inside_key() && leaf.last_key() == upper.key);
         if goes_on {
-            self.tombstones.push((key.to_vec(), entry.rev()));
+            self.tombstones.push((leaf.last_key(), entry.rev()));
         }
         goes_on
     }
@@ -236,9 +233,7 @@ fn remove(child: &Child, key: &[u8], rev: Rev) -> Change {
                 return Change::Gone;
             }
             kept.remove(at);
-            let keys = Vec::from_iter(leaf.keys().iter());
-            let continues = leaf.continues() && kept[0].key == 0;
-            Change::To(Child::new(Leaf::pack(&keys, &kept, continues)))
+            Change::To(Child::new(leaf.with_only(&mut kept)))
         }
         Node::Inner(inner) => {
             let at = inner.child_at(key, rev);
@@ -304,7 +299,7 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
     let node = match (&left.node, &right.node) {
         (Node::Leaf(left), Node::Leaf(right)) => {
             let entries = left.len() + right.len();
-            let key_bytes = left.keys().full_len() + right.keys().full_len();
+            let key_bytes = left.keys().byte_len() + right.keys().byte_len();
             if !fits(entries, LEAF_ENTRIES_MAX) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
                 return None;
             }

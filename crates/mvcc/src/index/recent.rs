@@ -7,17 +7,16 @@
 //!
 //! ```text
 //! overwrite: main u32 | sub u24 | 64 if it deletes + number of the key u8
-//! new key:   main u32 | sub u24 | 128 + length u8, then in whole words: position u8 | rest of the key
+//! new key:   main u32 | sub u24 | 128 + length u8, then in whole words: position u8 | shared u16 | suffix
 //! ```
-//! `main` is one for the leaf's base revision, which is renewed by a copy.
+//! `main` is one for the leaf's base revision, which is renewed by a copy. A new key is stored as its [`KeyPlace`].
 //!
 //! Invariants: words are filled in order of revision and never change. A tree sees only the writes up to
 //! its own newest revision. These were written before it was shared, so no ordering of memory is needed;
 //! at the first later one it stops, whether that is visible yet or not. A new key is here only once, and
 //! no write of a key follows its tombstone.
 
-use super::{Entry, LEAF_ENTRIES_MAX};
-use std::ops::Deref;
+use super::{Delta, Entry, KeyPlace, LEAF_ENTRIES_MAX};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tenet_base::key_head::head;
 use tenet_store::Rev;
@@ -30,6 +29,8 @@ pub(super) const WRITES_MAX: usize = WORDS;
 pub(super) const RECENT_BYTES: usize = WORDS * WORD_BYTES;
 /// The most bytes that can follow the first word of a new key.
 const TAIL_BYTES_MAX: usize = if cfg!(test) { 6 } else { 15 } * WORD_BYTES;
+/// Of these, the bytes before the suffix.
+const NUMBERS_BYTES: usize = 3;
 /// The bit in the last byte of a write's first word that marks a new key.
 const NEW_KEY: u8 = 1 << 7;
 /// Without that, the bit that marks a tombstone.
@@ -73,7 +74,7 @@ impl Overwrite {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NewKey<'a> {
     pub(super) rev: Rev,
-    rest_bytes: u8,
+    suffix_bytes: u8,
     tail: &'a [AtomicU64],
 }
 
@@ -84,44 +85,42 @@ impl NewKey<'_> {
         usize::from(self.tail[0].load(Ordering::Relaxed) as u8)
     }
 
-    /// The key without the prefix of the leaf.
+    /// Its difference from the key before that. The suffix is copied to the beginning of `free`, which is then
+    /// the rest. [`RECENT_BYTES`] are enough for all keys of a leaf.
     #[inline]
-    pub(super) fn rest(&self) -> Rest {
-        let mut tail = [0; TAIL_BYTES_MAX];
+    pub(super) fn delta<'a>(&self, free: &mut &'a mut [u8]) -> Delta<'a> {
+        let tail = free.split_off_mut(..size_of_val(self.tail));
+        let tail = tail.expect("the words held it");
         for (bytes, word) in tail.as_chunks_mut().0.iter_mut().zip(self.tail) {
             *bytes = word.load(Ordering::Relaxed).to_le_bytes();
         }
-        let len = self.rest_bytes;
-        Rest { tail, len }
+        Delta {
+            shared: u16::from_le_bytes([tail[1], tail[2]]).into(),
+            suffix: &tail[NUMBERS_BYTES..][..self.suffix_bytes.into()],
+        }
     }
-}
 
-/// The position, the rest and the revision of new keys of one leaf, in the order of the keys.
-#[inline]
-pub(super) fn in_key_order<'a>(keys: impl Iterator<Item = NewKey<'a>>) -> Vec<(usize, Rest, Rev)> {
-    let mut all = Vec::from_iter(keys.map(|key| (key.position(), key.rest(), key.rev)));
-    all.sort_unstable_by(|one, other| (one.0, &*one.1).cmp(&(other.0, &*other.1)));
-    all
-}
-
-/// A copy of the bytes of a new key.
-pub(super) struct Rest {
-    tail: [u8; TAIL_BYTES_MAX],
-    len: u8,
-}
-
-impl Deref for Rest {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        &self.tail[1..][..self.len.into()]
+    /// Its order to another key of the leaf.
+    #[inline]
+    pub(super) fn cmp_place(&self, other: KeyPlace<'_>) -> std::cmp::Ordering {
+        self.position().cmp(&other.number).then_with(|| {
+            let free = &mut [0; TAIL_BYTES_MAX];
+            KeyPlace::new_key(other.number, self.delta(&mut &mut free[..])).cmp(&other)
+        })
     }
 }
 
 /// The words that follow the first one of a new key.
 #[inline]
-fn tail_words(rest_bytes: usize) -> usize {
-    (1 + rest_bytes).div_ceil(WORD_BYTES)
+fn tail_words(suffix_bytes: usize) -> usize {
+    (NUMBERS_BYTES + suffix_bytes).div_ceil(WORD_BYTES)
+}
+
+/// The first of them. `None` if the key shares more bytes than it can say.
+#[inline]
+fn first_of_tail(position: usize, key: Delta<'_>) -> Option<u64> {
+    let numbers = u64::from(u16::try_from(key.shared).ok()?) << 8 | position as u64;
+    Some(head(key.suffix).swap_bytes() << (8 * NUMBERS_BYTES) | numbers)
 }
 
 /// The writes of a leaf that are not among its entries.
@@ -197,17 +196,21 @@ impl Recent {
         later.filter(|one| one.key == key).zip(1..).last()
     }
 
-    /// The revision of the new key with this position and rest, if that is at most `newest`.
+    /// The revision of the new key with this position and difference, if that is at most `newest`.
     #[inline]
-    pub(super) fn find_new_key(&self, position: usize, rest: &[u8], newest: Rev) -> Option<Rev> {
+    pub(super) fn find_new_key(&self, position: usize, key: Delta<'_>, newest: Rev) -> Option<Rev> {
         if !self.is_touched(position) {
             return None;
         }
         let mut all = self.up_to(newest).new_keys();
         // Keys in ascending order have one position, but nearly always differ in their first word.
-        let word = head(rest).swap_bytes() << 8 | position as u64;
-        let found =
-            all.find(|new| new.tail[0].load(Ordering::Relaxed) == word && *new.rest() == *rest);
+        let (word, place) = (
+            first_of_tail(position, key)?,
+            KeyPlace::new_key(position, key),
+        );
+        let found = all.find(|new| {
+            new.tail[0].load(Ordering::Relaxed) == word && new.cmp_place(place).is_eq()
+        });
         found.map(|new| new.rev)
     }
 
@@ -221,22 +224,24 @@ impl Recent {
     pub(super) fn add_overwrite(&self, new: Overwrite) -> Option<()> {
         debug_assert!(usize::from(new.key) < LEAF_ENTRIES_MAX);
         let last_byte = new.key as u8 | if new.tombstone { TOMBSTONE } else { 0 };
-        self.add(new.key.into(), self.first_word(new.rev, last_byte)?, &[])
+        self.add(new.key.into(), self.first_word(new.rev, last_byte)?, 0)
+            .map(drop)
     }
 
     /// Adds a new key. `None` if it does not fit. Only the writer may call it.
     #[inline]
-    pub(super) fn add_new_key(&self, rev: Rev, position: usize, rest: &[u8]) -> Option<()> {
+    pub(super) fn add_new_key(&self, rev: Rev, position: usize, key: Delta<'_>) -> Option<()> {
         debug_assert!(position <= LEAF_ENTRIES_MAX);
-        let mut tail = [0; TAIL_BYTES_MAX];
-        tail[0] = position as u8;
-        tail[1..].get_mut(..rest.len())?.copy_from_slice(rest);
-        let first = self.first_word(rev, NEW_KEY + rest.len() as u8)?;
-        self.add(
-            position,
-            first,
-            &tail.as_chunks().0[..tail_words(rest.len())],
-        )
+        let len = Some(key.suffix.len()).filter(|len| NUMBERS_BYTES + len <= TAIL_BYTES_MAX)?;
+        let first = self.first_word(rev, NEW_KEY + len as u8)?;
+        let second = first_of_tail(position, key)?;
+        let tail = self.add(position, first, tail_words(len))?;
+        tail[0].store(second, Ordering::Relaxed);
+        for (at, word) in tail.iter().enumerate().skip(1) {
+            let bytes = &key.suffix[at * WORD_BYTES - NUMBERS_BYTES..];
+            word.store(head(bytes).swap_bytes(), Ordering::Relaxed);
+        }
+        Some(())
     }
 
     /// The first word of a write, which is never zero. `None` if the revision does not fit.
@@ -247,21 +252,19 @@ impl Recent {
         Some(u64::from(main) << 32 | u64::from(sub) | u64::from(last_byte))
     }
 
-    /// There is one writer, so nothing has to be changed atomically.
+    /// Adds a write, and returns so many further words for it. There is one writer, so nothing has to be changed
+    /// atomically.
     #[inline(always)]
-    fn add(&self, number: usize, first: u64, tail: &[[u8; WORD_BYTES]]) -> Option<()> {
+    fn add(&self, number: usize, first: u64, tail_words: usize) -> Option<&[AtomicU64]> {
         let start = usize::from(self.used_words.load(Ordering::Relaxed));
-        let end = start + 1 + tail.len();
+        let end = start + 1 + tail_words;
         let free = self.words.get(start..end)?;
-        for (word, bytes) in free[1..].iter().zip(tail) {
-            word.store(u64::from_le_bytes(*bytes), Ordering::Relaxed);
-        }
         free[0].store(first, Ordering::Relaxed);
         let touched = self.touched.load(Ordering::Relaxed) | bit(number);
         self.touched.store(touched, Ordering::Relaxed);
         self.writes.store(self.len() as u8 + 1, Ordering::Relaxed);
         self.used_words.store(end as u8, Ordering::Relaxed);
-        Some(())
+        Some(&free[1..])
     }
 }
 
@@ -285,7 +288,7 @@ impl<'a> Iterator for Writes<'a> {
         if rev > self.newest {
             return None;
         }
-        let Some(rest_bytes) = (word as u8).checked_sub(NEW_KEY) else {
+        let Some(suffix_bytes) = (word as u8).checked_sub(NEW_KEY) else {
             self.words = behind;
             let (key, tombstone) = (
                 u16::from(word as u8 & !TOMBSTONE),
@@ -298,10 +301,10 @@ impl<'a> Iterator for Writes<'a> {
             }));
         };
         let tail;
-        (tail, self.words) = behind.split_at(tail_words(rest_bytes.into()));
+        (tail, self.words) = behind.split_at(tail_words(suffix_bytes.into()));
         Some(Write::NewKey(NewKey {
             rev,
-            rest_bytes,
+            suffix_bytes,
             tail,
         }))
     }
@@ -345,7 +348,11 @@ mod tests {
         for (main, sub) in [(last + 1, 0), (last + 2, 0), (base, 1 << 24), (base - 1, 0)] {
             let rev = Rev::new(main, sub);
             assert_eq!(recent.add_overwrite(put(rev)), None, "{rev}");
-            assert_eq!(recent.add_new_key(rev, 0, b"key"), None, "{rev}");
+            assert_eq!(
+                recent.add_new_key(rev, 0, Delta::of(b"key", 0)),
+                None,
+                "{rev}"
+            );
         }
         let added =
             [(base, 0, 0), (base, 1, 7), (last, (1 << 24) - 1, 1)].map(|(main, sub, key)| {
@@ -367,17 +374,29 @@ mod tests {
     #[test]
     fn a_key_of_any_length_comes_back_and_leaves_the_other_words_to_overwrites() {
         for (len, byte) in (0..300).flat_map(|len| [(len, 0), (len, 0xff)]) {
-            let (recent, rest) = (Recent::new(0), vec![byte; len]);
+            let (recent, suffix) = (Recent::new(0), &vec![byte; len]);
+            let shared = usize::from(byte) * 0x101;
+            let key = Delta { shared, suffix };
             let position = usize::from(byte % 8);
-            let added = recent.add_new_key(Rev::new(2, 0), position, &rest);
-            assert_eq!(added.is_some(), len < TAIL_BYTES_MAX);
+            let added = recent.add_new_key(Rev::new(2, 0), position, key);
+            assert_eq!(added.is_some(), len + 3 <= TAIL_BYTES_MAX);
             let fits = |main: &i64| recent.add_overwrite(put(Rev::new(*main, 0))).is_some();
             let overwrites = (3..).take_while(fits).count();
-            assert_eq!(overwrites, WORDS - added.map_or(0, |()| 2 + len / 8));
+            assert_eq!(overwrites, WORDS - added.map_or(0, |()| 2 + (len + 2) / 8));
             assert_eq!(recent.all().overwrites().count(), overwrites);
-            let keys = recent.all().new_keys();
-            let keys = Vec::from_iter(keys.map(|key| (key.position(), key.rest().to_vec())));
-            assert_eq!(keys, Vec::from_iter(added.map(|()| (position, rest))));
+            let (keys, mut free) = (recent.all().new_keys(), &mut [0; RECENT_BYTES][..]);
+            let keys = Vec::from_iter(keys.map(|key| (key.position(), key.delta(&mut free))));
+            assert_eq!(keys, Vec::from_iter(added.map(|()| (position, key))));
         }
+    }
+
+    #[test]
+    fn a_key_that_shares_too_many_bytes_is_not_added() {
+        let (recent, key) = (Recent::new(0), vec![0; (1 << 16) + 1]);
+        assert_eq!(
+            recent.add_new_key(Rev::new(2, 0), 1, Delta::of(&key, 1 << 16)),
+            None
+        );
+        assert_eq!(recent.all().count(), 0);
     }
 }

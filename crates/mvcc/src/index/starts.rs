@@ -23,6 +23,12 @@ impl Starts {
         Starts(bits)
     }
 
+    /// Those of so many keys with one entry each.
+    #[inline]
+    pub(super) fn without_histories(keys: usize) -> Starts {
+        Starts(!u64::MAX.unbounded_shl(keys as u32))
+    }
+
     /// The position of the first entry of key number `key`, which the leaf must have.
     ///
     /// It counts the bits of all bytes at once, and then those of one byte (Vigna, "Broadword

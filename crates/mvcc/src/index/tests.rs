@@ -2,8 +2,8 @@
 
 use super::check::{Shape, check, totals};
 use super::{
-    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, KeyRef, LEAF_ENTRIES_MAX, Leaves, Node,
-    Path, Position, PruneAt, SharedTree, Tree, filled,
+    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, LEAF_ENTRIES_MAX, Leaves, Node, Path,
+    Position, PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,11 +123,10 @@ impl Twin {
     fn compare_entries(&self, from: &[u8], rev: Rev) {
         let expected: Vec<_> = self.model.range((from.to_vec(), Reverse(rev))..).collect();
         let mut at = 0;
-        let key = KeyRef::of(from);
-        let start = Position::of(key, &Entry::new(rev, 0, 0, false));
+        let start = Position::of(from, &Entry::new(rev, 0, 0, false));
         let _: ControlFlow<()> = self.tree.visit_entries(&start, |key, entry, head| {
             let (key_there, Reverse(rev)) = expected[at].0;
-            assert!(key.cmp_bytes(key_there).is_eq());
+            assert_eq!(key, key_there);
             assert_eq!(plain(entry), *expected[at].1);
             let newest = self.find(key_there, i64::MAX).map(Entry::rev);
             assert_eq!(head, newest == Some(*rev));
@@ -220,6 +219,10 @@ fn random_key(rng: &mut SplitMix64) -> Vec<u8> {
     key.extend((0..1 + rng.below(3)).map(|_| b"\x00ab\xff"[rng.below(4) as usize]));
     if rng.below(12) == 0 {
         key.extend(vec![b'x'; rng.below(90) as usize]);
+    }
+    if rng.below(100) == 0 {
+        // Around the length that a byte can count.
+        key.resize(254 + rng.below(4) as usize, b'x');
     }
     key
 }
@@ -361,7 +364,7 @@ fn hundred_keys() -> Tree {
     let mut builder = Builder::default();
     for number in 0..100 {
         let key = format!("{number:03}");
-        builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
+        builder.push(key.as_bytes(), Entry::first(Rev::new(2, number)));
     }
     builder.finish().into_tree()
 }
@@ -470,11 +473,7 @@ fn put_shared(tree: &mut Tree, keys: impl Iterator<Item = String>) -> usize {
 fn neighbours_that_are_nearly_used_up_share_one_copy_of_their_path() {
     let leaf = |number: u32| {
         let mut builder = Builder::default();
-        builder.push(
-            &[b'0' + number as u8],
-            false,
-            Entry::first(Rev::new(2, number)),
-        );
+        builder.push(&[b'0' + number as u8], Entry::first(Rev::new(2, number)));
         builder.finish()
     };
     let mut all = Built::default();
@@ -497,7 +496,7 @@ fn keys_in_order_fill_a_leaf_that_is_split_ahead_of_time() {
     let (mut builder, count) = (Builder::default(), 2 * filled(LEAF_ENTRIES_MAX) as u32);
     for number in 0..count {
         let key = format!("{number:02}");
-        builder.push(key.as_bytes(), false, Entry::first(Rev::new(2, number)));
+        builder.push(key.as_bytes(), Entry::first(Rev::new(2, number)));
     }
     let mut tree = builder.finish().into_tree();
     // The second leaf gets nearly full, and then the first is split.
@@ -523,7 +522,7 @@ fn any_guess_is_confirmed_only_as_the_path_of_a_search() {
     let searched = Vec::from_iter(keys.iter().map(|key| Path::to(root, key).unwrap()));
     let mut behind_last = 0;
     for (key, right) in keys.iter().zip(&searched) {
-        let is_behind_last = right.path.place() == Err(right.leaf.keys().len());
+        let is_behind_last = right.place.number == right.leaf.key_count();
         behind_last += usize::from(is_behind_last);
         for guess in &searched {
             match guess.path.confirmed(root, key) {
@@ -640,14 +639,12 @@ fn a_built_index_equals_the_written_one() {
             twin.write(&key, Rev::new(twin.main, 0), rng.below(4) == 0);
         }
         let (mut all, mut builder) = (Built::default(), Builder::default());
-        let mut last = None;
         for ((key, _), entry) in &twin.model {
             // Parts end anywhere, also within the history of a key, and may be empty.
             while rng.below(20) < seed {
                 all.append(std::mem::take(&mut builder).finish()).unwrap();
-                last = None;
             }
-            builder.push(key, last.replace(key) == Some(key), *entry);
+            builder.push(key, *entry);
         }
         all.append(builder.finish()).unwrap();
         twin.tree = all.into_tree();

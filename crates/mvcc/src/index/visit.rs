@@ -1,11 +1,15 @@
 //! Iterates over the index in order.
 
 use super::inner::SepRef;
-use super::recent::in_key_order;
+use super::leaf_keys::Keys;
+use super::recent::RECENT_BYTES;
 use super::span::Span;
-use super::{Child, Entry, Inner, KeyRange, KeyRef, Leaf, Node, Tree};
+use super::{Child, Delta, Entry, Inner, KeyRange, Leaf, Node, Tree};
 use std::ops::{ControlFlow, Range};
 use tenet_store::Rev;
+
+/// Space for the key that is visited, so that it seldom has to grow.
+const USUAL_KEY_BYTES: usize = 256;
 
 impl Tree {
     /// Calls `see` with each key of the range that has an entry up to main revision `at`, in order,
@@ -14,7 +18,7 @@ impl Tree {
         &self,
         range: KeyRange<'_>,
         at: i64,
-        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+        see: impl FnMut(&[u8], &Entry) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         self.walk(range, at, None, see)
     }
@@ -25,7 +29,7 @@ impl Tree {
         &self,
         range: KeyRange<'_>,
         at: i64,
-        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+        see: impl FnMut(&[u8], &Entry) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         self.visit_after(range, at, 0, see)
     }
@@ -36,7 +40,7 @@ impl Tree {
         range: KeyRange<'_>,
         at: i64,
         skipped: u64,
-        see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+        see: impl FnMut(&[u8], &Entry) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         self.walk(range, at, Some(skipped), see)
     }
@@ -46,14 +50,14 @@ impl Tree {
         range: KeyRange<'_>,
         at: i64,
         skipped: Option<u64>,
-        mut see: impl FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>,
+        mut see: impl FnMut(&[u8], &Entry) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         let to_skip = skipped.unwrap_or(0);
         let (from, to) = match range {
             KeyRange::From(from, to) => (from, to),
             KeyRange::One(key) => {
                 return match self.find(key, at).filter(|_| to_skip == 0) {
-                    Some(entry) => see(KeyRef::of(key), &entry),
+                    Some(entry) => see(key, &entry),
                     None => ControlFlow::Continue(()),
                 };
             }
@@ -65,6 +69,7 @@ impl Tree {
             at,
             visible: self.newest.min(Rev::new(at, u32::MAX)),
             from: Some(from),
+            key: Vec::with_capacity(USUAL_KEY_BYTES),
             to,
             found: false,
             summarized: skipped.map(|_| self.summarized(at)),
@@ -82,12 +87,13 @@ impl Tree {
     pub(crate) fn visit_entries<B>(
         &self,
         from: &Position,
-        mut see: impl FnMut(KeyRef<'_>, &Entry, bool) -> ControlFlow<B>,
+        mut see: impl FnMut(&[u8], &Entry, bool) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         entries(
             &self.root.node,
             self.newest,
             Some((&from.key, from.rev)),
+            &mut Vec::with_capacity(USUAL_KEY_BYTES),
             &mut see,
         )
     }
@@ -135,20 +141,23 @@ impl Iterator for Leaves {
 pub(crate) struct WholeLeaf(Leaf);
 
 impl WholeLeaf {
-    /// What all its keys begin with.
-    pub(crate) fn prefix(&self) -> &[u8] {
-        self.0.keys().prefix()
-    }
-
-    /// Calls `see` with every entry in order, with the rest of its key and whether it is the key's head.
+    /// Calls `see` with every entry in order, and whether it is the head of its key. The key comes as its
+    /// difference from that of the entry before; the first is whole.
     #[inline(always)]
-    pub(crate) fn for_each<'a>(&'a self, mut see: impl FnMut(&'a [u8], &Entry, bool)) {
-        let (keys, entries) = (self.0.keys(), self.0.entries());
-        let mut before = self.0.key_number_before(0);
+    pub(crate) fn for_each(&self, mut see: impl FnMut(Delta<'_>, &Entry, bool)) {
+        let (mut keys, entries) = (self.0.keys(), self.0.entries());
+        let (mut before, mut key) = (self.0.key_number_before(0), Delta::of(&[], 0));
         for at in 0..entries.len() {
             let entry = entries.at(at);
             let head = before.replace(entry.key) != Some(entry.key);
-            see(keys.get(entry.key.into()).rest, &entry, head);
+            key = match head || at == 0 {
+                true => keys.take_first().expect("each entry has a key"),
+                false => Delta {
+                    shared: key.shared + key.suffix.len(),
+                    suffix: &[],
+                },
+            };
+            see(key, &entry, head);
         }
     }
 }
@@ -176,7 +185,7 @@ impl Position {
     }
 
     /// The position of `entry` of `key`.
-    pub(crate) fn of(key: KeyRef<'_>, entry: &Entry) -> Self {
+    pub(crate) fn of(key: &[u8], entry: &Entry) -> Self {
         Position {
             key: key.to_vec(),
             rev: entry.rev(),
@@ -184,27 +193,40 @@ impl Position {
     }
 }
 
+/// `key` is space for each key.
 fn entries<B>(
     node: &Node,
     newest: Rev,
     from: Option<(&[u8], Rev)>,
-    see: &mut impl FnMut(KeyRef<'_>, &Entry, bool) -> ControlFlow<B>,
+    key: &mut Vec<u8>,
+    see: &mut impl FnMut(&[u8], &Entry, bool) -> ControlFlow<B>,
 ) -> ControlFlow<B> {
     match node {
         Node::Leaf(leaf) => {
             let leaf = leaf.as_of(newest);
             let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
             let mut before = leaf.key_number_before(start);
-            for entry in leaf.entries().range(start..leaf.entries().len()) {
+            let mut keys = leaf.keys();
+            if let Some((from, _)) = from
+                && start < leaf.entries().len()
+            {
+                keys.take(leaf.entries().key(start).into());
+                from.clone_into(key);
+            }
+            for at in start..leaf.entries().len() {
+                let entry = leaf.entries().at(at);
                 let head = before != Some(entry.key);
                 before = Some(entry.key);
-                see(leaf.keys().get(entry.key.into()), &entry, head)?;
+                if head || at == start {
+                    keys.take_first().expect("each entry has a key").apply(key);
+                }
+                see(key, &entry, head)?;
             }
         }
         Node::Inner(inner) => {
             let start = from.map_or(0, |(key, rev)| inner.child_at(key, rev));
             for (at, child) in inner.children.iter().enumerate().skip(start) {
-                entries(&child.node, newest, from.filter(|_| at == start), see)?;
+                entries(&child.node, newest, from.filter(|_| at == start), key, see)?;
             }
         }
     }
@@ -226,6 +248,8 @@ struct Walk<'a, F> {
     /// The start of the range; `None` once the iteration is inside it.
     from: Option<&'a [u8]>,
     to: Option<&'a [u8]>,
+    /// The key that was reached last.
+    key: Vec<u8>,
     /// Whether the last key of the previous leaf had an entry up to `at`, so that its entries in
     /// the next leaf are superseded.
     found: bool,
@@ -236,7 +260,7 @@ struct Walk<'a, F> {
     see: F,
 }
 
-impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
+impl<B, F: FnMut(&[u8], &Entry) -> ControlFlow<B>> Walk<'_, F> {
     fn node(&mut self, node: &Node, upper: Option<SepRef<'_>>) -> ControlFlow<Stop<B>> {
         match node {
             Node::Leaf(leaf) => self.leaf(leaf),
@@ -280,12 +304,12 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     }
 
     #[inline]
-    fn show(&mut self, key: KeyRef<'_>, entry: &Entry) -> ControlFlow<Stop<B>> {
+    fn show(&mut self, entry: &Entry) -> ControlFlow<Stop<B>> {
         if self.to_skip > 0 {
             self.to_skip -= u64::from(!entry.tombstone);
             return ControlFlow::Continue(());
         }
-        (self.see)(key, entry).map_break(Stop::Seen)
+        (self.see)(&self.key, entry).map_break(Stop::Seen)
     }
 
     /// Whether a child between these separators holds only entries of one key that are all too old
@@ -300,25 +324,42 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
     }
 
     fn leaf(&mut self, leaf: &Leaf) -> ControlFlow<Stop<B>> {
-        let span = Span::new(leaf, self.from.take(), self.to);
-        let mut next = span.first;
-        for (position, rest, rev) in &in_key_order(span.new_keys(self.visible)) {
-            self.keys(leaf, next..*position)?;
-            self.show(leaf.keys().with_prefix(rest), &Entry::first(*rev))?;
-            next = *position;
+        if let Some(from) = self.from {
+            from.clone_into(&mut self.key);
         }
-        self.keys(leaf, next..span.end)?;
-        if span.end < leaf.keys().len() {
+        let span = Span::new(leaf, self.from.take(), self.to);
+        let (new, mut free) = (span.new_keys(self.visible), &mut [0; RECENT_BYTES][..]);
+        let mut new =
+            Vec::from_iter(new.map(|new| (new.position(), new.delta(&mut free), new.rev)));
+        new.sort_unstable();
+        let (mut keys, mut next) = (leaf.keys(), span.first);
+        keys.take(next);
+        for (position, key, rev) in new {
+            self.keys(leaf, &mut keys, next..position)?;
+            key.apply(&mut self.key);
+            self.show(&Entry::first(rev))?;
+            next = position;
+        }
+        self.keys(leaf, &mut keys, next..span.end)?;
+        if span.end < leaf.key_count() {
             return ControlFlow::Break(Stop::End);
         }
         ControlFlow::Continue(())
     }
 
-    /// Visits the keys of a leaf with these numbers.
-    fn keys(&mut self, leaf: &Leaf, numbers: Range<usize>) -> ControlFlow<Stop<B>> {
-        let (keys, entries) = (leaf.keys(), leaf.entries());
+    /// Visits the keys of a leaf with these numbers, which are the first of `keys`.
+    fn keys(
+        &mut self,
+        leaf: &Leaf,
+        keys: &mut Keys<'_>,
+        numbers: Range<usize>,
+    ) -> ControlFlow<Stop<B>> {
+        let entries = leaf.entries();
         let mut pos = leaf.start_of(numbers.start);
         for key in numbers {
+            keys.take_first()
+                .expect("a leaf has this key")
+                .apply(&mut self.key);
             let continued = key == 0 && leaf.continues();
             let mut found = continued && self.found;
             while pos < entries.len() && usize::from(entries.key(pos)) == key {
@@ -327,7 +368,7 @@ impl<B, F: FnMut(KeyRef<'_>, &Entry) -> ControlFlow<B>> Walk<'_, F> {
                     let entry = leaf.with_overwrites(entries.at(pos), self.visible);
                     found = entry.main <= self.at;
                     if found {
-                        self.show(keys.get(key), &entry)?;
+                        self.show(&entry)?;
                     }
                 }
                 pos += 1;

@@ -18,7 +18,7 @@ mod sort;
 
 pub use sort::SortedRange;
 
-use crate::index::{Entry, KeyRange, KeyRef};
+use crate::index::{Entry, KeyRange};
 use crate::plan::Plan;
 use crate::record::{self, Numbers, named};
 use crate::{MvccError, RangeResult, View};
@@ -148,7 +148,7 @@ impl Cursor {
         view: &View,
         at: i64,
         entries_max: usize,
-        mut take: impl FnMut(KeyRef<'_>, &Entry) -> bool,
+        mut take: impl FnMut(&[u8], &Entry) -> bool,
     ) -> Walked {
         let Some(from) = self.from.take() else {
             return Walked::All;
@@ -157,10 +157,10 @@ impl Cursor {
         let range = KeyRange::new(&from, &self.range_end);
         let ended = view.tree.visit(range, at, |key, entry| {
             if !entry.tombstone && left == 0 {
-                return ControlFlow::Break((Walked::Limit, key.to_bytes()));
+                return ControlFlow::Break((Walked::Limit, Bytes::copy_from_slice(key)));
             }
             if looked == entries_max || !(entry.tombstone || take(key, entry)) {
-                return ControlFlow::Break((Walked::Stopped, key.to_bytes()));
+                return ControlFlow::Break((Walked::Stopped, Bytes::copy_from_slice(key)));
             }
             looked += 1;
             left -= usize::from(!entry.tombstone);
@@ -473,7 +473,7 @@ fn plan_list(piece: &mut Piece, list: &mut std::vec::IntoIter<Item>, bytes_max: 
 }
 
 /// The length of the result for a key, without reading its value.
-fn len_of(view: &View, form: Form, key: KeyRef<'_>, entry: &Entry) -> usize {
+fn len_of(view: &View, form: Form, key: &[u8], entry: &Entry) -> usize {
     if form == Form::FromIndex {
         return index_len(key.len(), &numbers_of(entry));
     }
@@ -512,10 +512,10 @@ fn put_len(out: &mut Vec<u8>, len: usize) {
     varint::put(out, len as u64);
 }
 
-fn put_from_index(out: &mut Vec<u8>, key: KeyRef<'_>, entry: &Entry) {
+fn put_from_index(out: &mut Vec<u8>, key: &[u8], entry: &Entry) {
     let numbers = numbers_of(entry);
     put_len(out, index_len(key.len(), &numbers));
-    record::encode(out, &key.to_bytes(), &[], &numbers);
+    record::encode(out, key, &[], &numbers);
 }
 
 fn put_kv(out: &mut Vec<u8>, kv: &KeyValue) {

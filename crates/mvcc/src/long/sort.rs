@@ -6,7 +6,7 @@
 
 use super::{Form, Item, Length, LongRange, Measured, Piece, Rest};
 use super::{len_of, named, record_at, without_value};
-use crate::index::{Entry, KeyRange, KeyRef};
+use crate::index::{Entry, KeyRange};
 use crate::plan::{self, Plan};
 use crate::record;
 use crate::select::{Selected, Selection, held_keys_max};
@@ -109,7 +109,7 @@ impl View {
         let range = KeyRange::new(&req.key, &req.range_end);
         let plan = Plan::new(req, at);
         let form = Form::of(&plan);
-        let item = |key: KeyRef<'_>, entry: &Entry| match form {
+        let item = |key: &[u8], entry: &Entry| match form {
             Form::FromIndex => Item::new(entry.rev(), len_of(self, form, key, entry)),
             // The store is asked only for those that are left in the end.
             Form::Record | Form::WithoutValue => Item::new(entry.rev(), 0),

@@ -1,6 +1,6 @@
 //! Reads entries in the encoding of [`crate::index_file`], from bytes that may be damaged.
 
-use crate::index::Entry;
+use crate::index::{Delta, Entry};
 use std::cmp::Ordering;
 use tenet_store::{Rev, varint};
 
@@ -13,10 +13,9 @@ pub(super) struct EntryReader<'a> {
 
 /// An entry, and how its key relates to the one before.
 #[derive(Clone, Copy)]
-pub(super) struct Step {
+pub(super) struct Step<'a> {
     pub(super) entry: Entry,
-    /// At least so many bytes are the same in both.
-    pub(super) shared: usize,
+    pub(super) key: Delta<'a>,
     /// The order of the key before to this one.
     pub(super) order: Ordering,
 }
@@ -35,24 +34,22 @@ impl<'a> EntryReader<'a> {
 
     /// `None` at the end, or if the bytes are no entry.
     #[inline(always)]
-    pub(super) fn read(&mut self) -> Option<Step> {
+    pub(super) fn read(&mut self) -> Option<Step<'a>> {
         let mut bytes = self.rest;
-        let (shared, rest) = take_key(&mut bytes)?;
-        // Usually the first byte decides.
-        let order = self.key.get(shared..)?.iter().cmp(rest);
-        let entry = take_entry(&mut bytes)?;
-        self.key.truncate(shared);
-        match rest {
-            // Common among numbered keys, and much faster than a call.
-            [byte] => self.key.push(*byte),
-            _ => self.key.extend_from_slice(rest),
+        let (mut shared, mut suffix) = take_key(&mut bytes)?;
+        let mut before = self.key.get(shared..)?;
+        // The format allows an entry to share less than it could.
+        while !suffix.is_empty() && before.first() == suffix.first() {
+            (shared, before, suffix) = (shared + 1, &before[1..], &suffix[1..]);
         }
+        let (key, order) = (
+            Delta { shared, suffix },
+            before.first().cmp(&suffix.first()),
+        );
+        let entry = take_entry(&mut bytes)?;
+        key.apply(&mut self.key);
         self.rest = bytes;
-        Some(Step {
-            entry,
-            shared,
-            order,
-        })
+        Some(Step { entry, key, order })
     }
 }
 

@@ -28,12 +28,13 @@ impl<'a> Merge<'a> {
 
     /// Adds the next entry of the file.
     #[inline(always)]
-    pub(super) fn push(&mut self, key: &[u8], step: Step) -> Result<(), String> {
-        let mut same = step.order.is_eq();
-        if step.shared < self.deciding_bytes && !same {
-            same = self.add_newer(Some((key, step.entry)))?;
+    pub(super) fn push(&mut self, key: &[u8], step: Step<'_>) -> Result<(), String> {
+        if step.key.shared < self.deciding_bytes && step.order.is_ne() {
+            self.add_newer(Some((key, step.entry)))?;
+            self.builder.push(key, step.entry);
+        } else {
+            self.builder.push_delta(step.key, step.entry);
         }
-        self.builder.push(key, same, step.entry);
         Ok(())
     }
 
@@ -43,8 +44,8 @@ impl<'a> Merge<'a> {
         Ok(self.builder.finish())
     }
 
-    /// Adds the newer entries that come before the next one of the file. Returns whether the last has its key.
-    fn add_newer(&mut self, next: Option<(&[u8], Entry)>) -> Result<bool, String> {
+    /// Adds the newer entries that come before the next one of the file.
+    fn add_newer(&mut self, next: Option<(&[u8], Entry)>) -> Result<(), String> {
         while let Some((key, _)) = self.newer.peek() {
             let mut older = None;
             if let Some((next_key, next_entry)) = next {
@@ -52,31 +53,30 @@ impl<'a> Merge<'a> {
                 let order = next_key.get(common).cmp(&key.get(common));
                 if order.is_lt() {
                     self.deciding_bytes = common + 1;
-                    return Ok(false);
+                    return Ok(());
                 }
                 older = order.is_eq().then_some(next_entry);
             }
             self.add_history(older)?;
             if older.is_some() {
                 self.deciding_bytes = usize::MAX;
-                return Ok(true);
+                return Ok(());
             }
         }
         self.deciding_bytes = 0;
-        Ok(false)
+        Ok(())
     }
 
     /// Adds all newer entries of the next key. `in_file` is its newest one in the file.
     #[inline]
     fn add_history(&mut self, in_file: Option<Entry>) -> Result<(), String> {
-        let (mut next, mut same) = (self.newer.peek(), false);
+        let mut next = self.newer.peek();
         while let Some((key, entry)) = next {
-            self.builder.push(key, same, entry);
+            self.builder.push(key, entry);
             self.newer.advance();
             let key = self.builder.last_key();
             next = self.newer.peek().filter(|(next_key, _)| *next_key == key);
             check_follows(key, &entry, next.map(|(_, older)| older).or(in_file))?;
-            same = true;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //! So encoded they take about as much memory as they will in the index. A run knows nothing of other entries.
 
 use super::entries::{EntryReader, take_key};
-use crate::index::{Entry, PREFETCH_KEYS_MAX};
+use crate::index::{Delta, Entry, PREFETCH_KEYS_MAX};
 use crate::index_file::{put_key, put_numbers};
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -42,7 +42,7 @@ impl Unsorted {
     #[inline]
     pub(super) fn push(&mut self, key: &[u8], entry: Entry) {
         let start = self.bytes.len();
-        put_key(&mut self.bytes, 0, key);
+        put_key(&mut self.bytes, Delta::of(key, 0));
         put_numbers(&mut self.bytes, &entry);
         let span = start..self.bytes.len();
         self.slots.push(Slot { digit: 0, span });
@@ -63,8 +63,7 @@ impl Unsorted {
                     starts.push(bytes.len());
                     (has_start, last) = (true, &[]);
                 }
-                let shared = common_len(last, key);
-                put_key(&mut bytes, shared, &key[shared..]);
+                put_key(&mut bytes, Delta::between(last, key));
                 bytes.extend_from_slice(numbers);
                 last = key;
             }
