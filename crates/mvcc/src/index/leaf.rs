@@ -176,16 +176,23 @@ impl Leaf {
     /// The newest entry of key number `key` up to revision `wanted`. Only overwrites up to revision
     /// `visible` count.
     pub(super) fn find(&self, key: usize, wanted: Rev, visible: Rev) -> Option<Entry> {
-        let head = self.entries().at(self.start_of(key));
+        self.find_from(self.start_of(key), wanted, visible)
+    }
+
+    /// The same for the key whose first entry has this position.
+    #[inline(always)]
+    pub(super) fn find_from(&self, start: usize, wanted: Rev, visible: Rev) -> Option<Entry> {
+        let head = self.entries().at(start);
         if head.rev() > wanted {
-            return self.entries().range(self.history_up_to(key, wanted)).next();
+            let older = self.history_up_to(head.key.into(), wanted);
+            return self.entries().range(older).next();
         }
         Some(self.with_overwrites(head, visible))
     }
 
     /// What the first entry of a key has become by its overwrites up to revision `visible`.
     #[inline]
-    pub(super) fn with_overwrites(&self, head: Entry, visible: Rev) -> Entry {
+    fn with_overwrites(&self, head: Entry, visible: Rev) -> Entry {
         let last = self.recent().last_overwrite(head.key, visible);
         last.map_or(head, |(one, nth)| one.entry(&head, nth))
     }
@@ -248,6 +255,12 @@ impl Leaf {
             true => self.entries().len(),
             false => self.0.header.starts.of_key(key),
         }
+    }
+
+    /// The same for this key and all later ones.
+    #[inline]
+    pub(super) fn starts_from(&self, key: usize) -> impl Iterator<Item = usize> {
+        self.0.header.starts.at_or_behind(self.start_of(key))
     }
 
     /// The position of the first entry at or after (`key`, `rev`).

@@ -29,6 +29,17 @@ impl Starts {
         Starts(!u64::MAX.unbounded_shl(keys as u32))
     }
 
+    /// Those from a position on.
+    #[inline]
+    pub(super) fn at_or_behind(self, first: usize) -> impl Iterator<Item = usize> {
+        let mut bits = self.0 & u64::MAX.unbounded_shl(first as u32);
+        std::iter::from_fn(move || {
+            let start = bits.trailing_zeros() as usize;
+            bits &= bits.checked_sub(1)?;
+            Some(start)
+        })
+    }
+
     /// The position of the first entry of key number `key`, which the leaf must have.
     ///
     /// It counts the bits of all bytes at once, and then those of one byte (Vigna, "Broadword

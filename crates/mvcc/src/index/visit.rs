@@ -282,6 +282,10 @@ impl<B, F: FnMut(&[u8], &Entry) -> ControlFlow<B>> Walk<'_, F> {
                 }
             }
             if !self.skip_by_summary(child) {
+                // Not for the first, with which most ranges end.
+                if let Some(next) = inner.children.get(at + 1).filter(|_| self.from.is_none()) {
+                    next.node.prefetch();
+                }
                 self.node(&child.node, child_upper)?;
             }
         }
@@ -354,26 +358,19 @@ impl<B, F: FnMut(&[u8], &Entry) -> ControlFlow<B>> Walk<'_, F> {
         keys: &mut Keys<'_>,
         numbers: Range<usize>,
     ) -> ControlFlow<Stop<B>> {
-        let entries = leaf.entries();
-        let mut pos = leaf.start_of(numbers.start);
-        for key in numbers {
+        let wanted = Rev::new(self.at, u32::MAX);
+        for (key, start) in numbers.clone().zip(leaf.starts_from(numbers.start)) {
             keys.take_first()
                 .expect("a leaf has this key")
                 .apply(&mut self.key);
-            let continued = key == 0 && leaf.continues();
-            let mut found = continued && self.found;
-            while pos < entries.len() && usize::from(entries.key(pos)) == key {
-                if !found {
-                    // If the key has a visible overwrite, this is its first entry, and no other is looked at.
-                    let entry = leaf.with_overwrites(entries.at(pos), self.visible);
-                    found = entry.main <= self.at;
-                    if found {
-                        self.show(&entry)?;
-                    }
-                }
-                pos += 1;
+            if key == 0 && leaf.continues() && self.found {
+                continue;
             }
-            self.found = found;
+            let entry = leaf.find_from(start, wanted, self.visible);
+            self.found = entry.is_some();
+            if let Some(entry) = entry {
+                self.show(&entry)?;
+            }
         }
         ControlFlow::Continue(())
     }
