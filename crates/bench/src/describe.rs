@@ -263,11 +263,13 @@ impl Space {
     fn json(&self) -> Value {
         json!({
             "prefix": self.prefix,
+            "key_form": self.form.name(),
             "key_size": self.key_size,
             "key_space_size": self.keys,
             "order": match self.order {
                 Order::Sequential => "sequential",
                 Order::Random => "random",
+                Order::Shuffled => "shuffled",
             },
             "seed": self.seed,
         })

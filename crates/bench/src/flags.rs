@@ -2,6 +2,7 @@
 
 use tenet_cli::flag::{Flag, Group, Kind};
 
+use crate::key_form::KeyForm;
 use crate::queue::Ask;
 
 pub(crate) static ENDPOINTS: Flag = Flag::new(
@@ -38,6 +39,12 @@ pub(crate) static KEY_SIZE: Flag = Flag::new(
     "8",
     "Size of a key in bytes, including the prefix.",
 );
+pub(crate) static KEY_FORM: Flag = Flag::new(
+    "key-form",
+    Kind::Choice(&KeyForm::NAMES),
+    "numbers",
+    "What follows the prefix: numbers, names of pods as in Kubernetes, or random ids.",
+);
 pub(crate) static KEY_SPACE: Flag = Flag::new(
     "key-space-size",
     Kind::Uint64,
@@ -49,9 +56,9 @@ pub(crate) static SEED: Flag =
 
 pub(crate) static ORDER: Flag = Flag::new(
     "order",
-    Kind::Choice(&["random", "sequential"]),
+    Kind::Choice(&["random", "sequential", "shuffled"]),
     "random",
-    "Order in which keys are chosen: random or sequential.",
+    "Order in which keys are chosen: random, sequential, or shuffled (each once).",
 );
 pub(crate) static CONNS: Flag = Flag::new("conns", Kind::Uint, "1", "Number of connections.");
 pub(crate) static CLIENTS: Flag = Flag::new(
@@ -238,7 +245,7 @@ pub(crate) const REPORT: Group = Group {
 };
 pub(crate) const KEY_FLAGS: Group = Group {
     title: "Keys",
-    flags: &[&PREFIX, &KEY_SIZE, &KEY_SPACE, &SEED],
+    flags: &[&PREFIX, &KEY_FORM, &KEY_SIZE, &KEY_SPACE, &SEED],
 };
 pub(crate) const LOAD: Group = Group {
     title: "Load",

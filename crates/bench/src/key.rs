@@ -1,10 +1,11 @@
 //! The keys, values and leases of operations.
 //!
-//! A key is a prefix and a decimal number, padded with zeros to a fixed length, so keys sort like
-//! their numbers and are readable. Values are random and distinct, so a server can neither compress
-//! nor deduplicate them.
+//! A key is a prefix and a number in some [`KeyForm`]. Values are random and distinct, so a server can
+//! neither compress nor deduplicate them.
 
 use bytes::Bytes;
+
+use crate::key_form::KeyForm;
 
 /// The order in which operations use the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub(crate) enum Order {
     Sequential,
     /// Uniformly distributed, from the seed.
     Random,
+    /// Each key once, in an order from the seed, and again in that order.
+    Shuffled,
 }
 
 /// The leases of a run, whose ids count from one.
@@ -44,7 +47,9 @@ impl LeaseIds {
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
     prefix: Vec<u8>,
-    digits: usize,
+    form: KeyForm,
+    /// The bytes behind the prefix.
+    form_bytes: usize,
     space: u64,
     order: Order,
     seed: u64,
@@ -54,12 +59,12 @@ impl Keys {
     /// Keys of `size` bytes with this prefix. Fails if `space` numbers do not fit.
     pub(crate) fn new(
         prefix: &str,
-        size: usize,
+        (form, size): (KeyForm, usize),
         space: u64,
         order: Order,
         seed: u64,
     ) -> Result<Keys, String> {
-        let needed = prefix.len() + decimal_digits(space.saturating_sub(1));
+        let needed = prefix.len() + form.bytes_min(space.saturating_sub(1));
         if space == 0 {
             return Err("--key-space-size must be at least 1".into());
         }
@@ -71,7 +76,8 @@ impl Keys {
         }
         Ok(Keys {
             prefix: prefix.as_bytes().to_vec(),
-            digits: size - prefix.len(),
+            form,
+            form_bytes: size - prefix.len(),
             space,
             order,
             // Hashed, so that neighbouring seeds do not use the same keys in another order.
@@ -84,25 +90,33 @@ impl Keys {
         match self.order {
             Order::Sequential => operation % self.space,
             Order::Random => split_mix(self.seed.wrapping_add(operation)) % self.space,
+            Order::Shuffled => self.shuffle(operation % self.space),
         }
     }
 
-    /// Appends the key with this number to `out`.
-    pub(crate) fn write(&self, number: u64, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.prefix);
-        let start = out.len();
-        out.resize(start + self.digits, b'0');
-        let mut rest = number;
-        for digit in out[start..].iter_mut().rev() {
-            *digit = b'0' + (rest % 10) as u8;
-            rest /= 10;
+    /// Permutes the numbers below the next power of two, until the result is in the space (cycle walking).
+    fn shuffle(&self, mut number: u64) -> u64 {
+        let mask = u64::MAX.unbounded_shr((self.space - 1).leading_zeros());
+        loop {
+            for round in 0..3 {
+                number = number
+                    .wrapping_add(self.seed)
+                    .wrapping_mul(split_mix(round) | 1)
+                    & mask;
+                number ^= number >> (mask.count_ones() / 2 + 1);
+            }
+            if number < self.space {
+                return number;
+            }
         }
     }
 
     /// The key with this number.
     pub(crate) fn key(&self, number: u64) -> Bytes {
-        let mut out = Vec::with_capacity(self.prefix.len() + self.digits);
-        self.write(number, &mut out);
+        let mut out = Vec::with_capacity(self.prefix.len() + self.form_bytes);
+        out.extend_from_slice(&self.prefix);
+        self.form
+            .write((number, self.space - 1), self.form_bytes, &mut out);
         out.into()
     }
 
@@ -156,15 +170,11 @@ impl Values {
 }
 
 /// The output function of SplitMix64: a bijection that scatters neighbouring inputs.
-fn split_mix(input: u64) -> u64 {
+pub(crate) fn split_mix(input: u64) -> u64 {
     let mut z = input.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
-}
-
-fn decimal_digits(number: u64) -> usize {
-    number.checked_ilog10().unwrap_or(0) as usize + 1
 }
 
 #[cfg(test)]
@@ -173,7 +183,7 @@ mod tests {
 
     #[test]
     fn keys_have_their_size_and_sort_like_their_numbers() {
-        let keys = Keys::new("k/", 10, 1_000, Order::Sequential, 1).unwrap();
+        let keys = Keys::new("k/", (KeyForm::Numbers, 10), 1_000, Order::Sequential, 1).unwrap();
         assert_eq!(keys.key(7).as_ref(), b"k/00000007");
         assert!(keys.key(99) < keys.key(100));
         assert_eq!(keys.number(1_001), 1);
@@ -181,18 +191,19 @@ mod tests {
 
     #[test]
     fn a_space_that_does_not_fit_is_rejected_with_both_numbers() {
-        let error = Keys::new("abc", 8, 1_000_000, Order::Random, 1).unwrap_err();
+        let error =
+            Keys::new("abc", (KeyForm::Numbers, 8), 1_000_000, Order::Random, 1).unwrap_err();
         assert!(
             error.contains("9 bytes") && error.contains("is 8"),
             "{error}"
         );
-        assert!(Keys::new("abc", 8, 100_000, Order::Random, 1).is_ok());
-        assert!(Keys::new("", 8, 0, Order::Random, 1).is_err());
+        assert!(Keys::new("abc", (KeyForm::Numbers, 8), 100_000, Order::Random, 1).is_ok());
+        assert!(Keys::new("", (KeyForm::Numbers, 8), 0, Order::Random, 1).is_err());
     }
 
     #[test]
     fn random_order_reaches_the_whole_space_and_repeats_from_its_seed() {
-        let keys = Keys::new("", 4, 100, Order::Random, 9).unwrap();
+        let keys = Keys::new("", (KeyForm::Numbers, 4), 100, Order::Random, 9).unwrap();
         let mut seen = [false; 100];
         for operation in 0..2_000 {
             let number = keys.number(operation);
@@ -200,13 +211,29 @@ mod tests {
             seen[number as usize] = true;
         }
         assert!(seen.iter().all(|&seen| seen));
-        let other = Keys::new("", 4, 100, Order::Random, 10).unwrap();
+        let other = Keys::new("", (KeyForm::Numbers, 4), 100, Order::Random, 10).unwrap();
         assert!((0..100).any(|operation| keys.number(operation) != other.number(operation)));
     }
 
     #[test]
+    fn shuffled_order_uses_each_key_once() {
+        for space in [1, 2, 3, 1_024, 1_025] {
+            let keys = Keys::new("", (KeyForm::Numbers, 4), space, Order::Shuffled, 9).unwrap();
+            let mut all = Vec::from_iter((0..space).map(|operation| keys.number(operation)));
+            let rises = all.windows(2).filter(|pair| pair[0] < pair[1]).count();
+            assert!(rises.abs_diff(all.len() / 2) < 50, "{rises}");
+            all.sort_unstable();
+            assert!(all.into_iter().eq(0..space));
+        }
+    }
+
+    #[test]
     fn the_end_of_a_prefix_carries_over_full_bytes() {
-        let end = |prefix: &str| Keys::new(prefix, 20, 1, Order::Random, 0).unwrap().end();
+        let end = |prefix: &str| {
+            Keys::new(prefix, (KeyForm::Numbers, 20), 1, Order::Random, 0)
+                .unwrap()
+                .end()
+        };
         assert_eq!(end("a").as_ref(), b"b");
         assert_eq!(end("").as_ref(), [0]);
     }

@@ -18,6 +18,7 @@ mod gateway;
 mod gathered;
 mod hold;
 mod key;
+mod key_form;
 mod lease;
 mod login;
 mod options;

@@ -11,13 +11,14 @@ use tenet_cli::{help, posix_flags};
 
 use crate::flags::{
     ASK, AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
-    FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_SIZE, KEY_SPACE, LEASE,
-    LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART, PINNED, PREFIX,
-    PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE, RANGE_LIMIT, RATE,
-    REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS, TOTAL, TTL, TXN, USER,
-    VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_FORM, KEY_SIZE,
+    KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART,
+    PINNED, PREFIX, PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE,
+    RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
+    TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
+use crate::key_form::KeyForm;
 use crate::login::User;
 use crate::pace::Extent;
 use crate::queue::Ask;
@@ -207,6 +208,7 @@ pub(crate) enum Call {
 #[derive(Clone, Debug)]
 pub(crate) struct Space {
     pub(crate) prefix: String,
+    pub(crate) form: KeyForm,
     pub(crate) key_size: usize,
     pub(crate) keys: u64,
     pub(crate) order: Order,
@@ -298,7 +300,7 @@ impl Space {
     pub(crate) fn keys(&self) -> Result<Keys, String> {
         Keys::new(
             &self.prefix,
-            self.key_size,
+            (self.form, self.key_size),
             self.keys,
             self.order,
             self.seed,
@@ -609,6 +611,7 @@ fn common(settings: &Settings) -> Result<Common, String> {
 fn order(settings: &Settings) -> Order {
     match settings.text(&ORDER) {
         "sequential" => Order::Sequential,
+        "shuffled" => Order::Shuffled,
         _ => Order::Random,
     }
 }
@@ -616,6 +619,7 @@ fn order(settings: &Settings) -> Order {
 fn space(settings: &Settings, order: Order) -> Space {
     Space {
         prefix: settings.text(&PREFIX).to_owned(),
+        form: KeyForm::named(settings.text(&KEY_FORM)).expect("one of the flag's choices"),
         key_size: size(settings, &KEY_SIZE),
         keys: settings.uint(&KEY_SPACE),
         order,

@@ -79,11 +79,12 @@ fn lock(key: Bytes, owner: &RangeRequest) -> TxnRequest {
 mod tests {
     use super::*;
     use crate::key::Order;
+    use crate::key_form::KeyForm;
     use tenet_proto::prost::Message;
 
     #[test]
     fn each_call_asks_for_one_key_of_the_whole_prefix() {
-        let keys = Keys::new("p", 3, 10, Order::Sequential, 0).unwrap();
+        let keys = Keys::new("p", (KeyForm::Numbers, 3), 10, Order::Sequential, 0).unwrap();
         let request = |name| Ask::named(name).unwrap().request(&keys, 7).slice(5..);
         let range = |name| RangeRequest::decode(request(name)).unwrap();
         for (name, expected) in [

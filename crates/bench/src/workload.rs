@@ -150,6 +150,7 @@ fn update(key: Bytes, value: Bytes) -> TxnRequest {
 mod tests {
     use super::*;
     use crate::key::Order;
+    use crate::key_form::KeyForm;
     use tenet_proto::prost::Message;
 
     #[test]
@@ -175,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_delete_names_only_the_key_of_its_operation() {
-        let keys = Keys::new("p", 5, 10, Order::Sequential, 0).unwrap();
+        let keys = Keys::new("p", (KeyForm::Numbers, 5), 10, Order::Sequential, 0).unwrap();
         let request = Workload::Delete { keys }.request(3);
         let delete = DeleteRangeRequest::decode(request.slice(5..)).unwrap();
         assert_eq!((delete.key, delete.range_end), ("p0003".into(), "".into()));
@@ -183,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_range_of_one_key_has_no_end_and_no_limit() {
-        let keys = Keys::new("p", 5, 10, Order::Sequential, 0).unwrap();
+        let keys = Keys::new("p", (KeyForm::Numbers, 5), 10, Order::Sequential, 0).unwrap();
         let request = |limit| {
             let workload = Workload::Range {
                 keys: keys.clone(),

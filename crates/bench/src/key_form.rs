@@ -1,0 +1,120 @@
+//! What a key looks like behind its prefix.
+//!
+//! Invariant: in each form, the keys of a space have one length and sort like their numbers.
+
+use crate::key::split_mix;
+
+const PODS_PER_WORKLOAD: u64 = 12;
+/// The workloads of each namespace, in order.
+const WORKLOADS: &[&str] = &[
+    "api", "billing", "cache", "cart", "checkout", "frontend", "gateway", "indexer", "ingest",
+    "mailer", "metrics", "orders", "payments", "queue", "reports", "search", "sessions", "storage",
+    "web", "worker",
+];
+const PODS_PER_NAMESPACE: u64 = PODS_PER_WORKLOAD * WORKLOADS.len() as u64;
+/// A name with the longest workload and the shortest hash, without the digits of its namespace.
+const SHORTEST_POD: &str = "team-/checkout-h-xxxxx";
+const POD_SUFFIX_BYTES: usize = 5;
+/// What Kubernetes makes random names of, in order.
+const LETTERS: &[u8] = b"2456789bcdfghjklmnpqrstvwxz";
+
+/// How a number becomes a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyForm {
+    /// `0000000000001234`
+    Numbers,
+    /// `team-05/cache-7d9f8b6c4-xk2lp`: neighbours have most bytes in common.
+    Pods,
+    /// `01234e1f07c39ab5`: neighbours have few bytes in common, as with UUIDs and hashes.
+    Ids,
+}
+
+impl KeyForm {
+    const ALL: [KeyForm; 3] = [KeyForm::Numbers, KeyForm::Pods, KeyForm::Ids];
+    pub(crate) const NAMES: [&str; 3] = ["numbers", "pods", "ids"];
+
+    pub(crate) fn named(name: &str) -> Option<KeyForm> {
+        KeyForm::ALL.into_iter().find(|form| form.name() == name)
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        KeyForm::NAMES[self as usize]
+    }
+
+    /// The fewest bytes for the numbers up to `last`.
+    pub(crate) fn bytes_min(self, last: u64) -> usize {
+        match self {
+            KeyForm::Numbers | KeyForm::Ids => decimal_digits(last),
+            KeyForm::Pods => SHORTEST_POD.len() + decimal_digits(last / PODS_PER_NAMESPACE),
+        }
+    }
+
+    /// Appends the key of one of the numbers up to `last`, with at least [`KeyForm::bytes_min`] `bytes`.
+    pub(crate) fn write(self, (number, last): (u64, u64), bytes: usize, out: &mut Vec<u8>) {
+        let end = out.len() + bytes;
+        match self {
+            KeyForm::Numbers => put_decimal(out, number, bytes),
+            KeyForm::Ids => {
+                put_decimal(out, number, decimal_digits(last));
+                fill(out, end, b"0123456789abcdef", number);
+            }
+            KeyForm::Pods => {
+                let (workload, pod) = (number / PODS_PER_WORKLOAD, number % PODS_PER_WORKLOAD);
+                let digits = decimal_digits(last / PODS_PER_NAMESPACE);
+                out.extend_from_slice(b"team-");
+                put_decimal(out, number / PODS_PER_NAMESPACE, digits);
+                out.push(b'/');
+                out.extend_from_slice(WORKLOADS[workload as usize % WORKLOADS.len()].as_bytes());
+                out.push(b'-');
+                fill(out, end - POD_SUFFIX_BYTES - 1, LETTERS, workload);
+                out.extend([b'-', LETTERS[(2 * pod + split_mix(number) % 2) as usize]]);
+                fill(out, end, LETTERS, !number);
+            }
+        }
+    }
+}
+
+fn decimal_digits(number: u64) -> usize {
+    number.checked_ilog10().unwrap_or(0) as usize + 1
+}
+
+fn put_decimal(out: &mut Vec<u8>, mut number: u64, digits: usize) {
+    let start = out.len();
+    out.resize(start + digits, b'0');
+    for digit in out[start..].iter_mut().rev() {
+        *digit = b'0' + (number % 10) as u8;
+        number /= 10;
+    }
+}
+
+/// Appends random letters up to the length `end`.
+fn fill(out: &mut Vec<u8>, end: usize, letters: &[u8], mut seed: u64) {
+    while out.len() < end {
+        seed = split_mix(seed);
+        let letter = |byte: u8| letters[usize::from(byte) * letters.len() / 256];
+        out.extend(seed.to_le_bytes().map(letter));
+    }
+    out.truncate(end);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_of_each_form_have_one_length_and_sort_like_their_numbers() {
+        for (name, more) in KeyForm::NAMES
+            .into_iter()
+            .flat_map(|name| [(name, 0), (name, 21)])
+        {
+            let (form, last) = (KeyForm::named(name).unwrap(), 2_400);
+            let (bytes, mut all) = (form.bytes_min(last) + more, Vec::new());
+            (0..=last).for_each(|number| form.write((number, last), bytes, &mut all));
+            assert_eq!(all.len(), 2_401 * bytes);
+            assert!(
+                all.chunks(bytes).is_sorted_by(|one, next| one < next),
+                "{name}"
+            );
+        }
+    }
+}
