@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use bytes::{Bytes, BytesMut};
@@ -40,6 +40,8 @@ pub(crate) fn go_error(operation: &str, path: &str, error: &io::Error) -> String
 pub(crate) struct SnapshotFile {
     file: Arc<File>,
     len_bytes: u64,
+    /// Why its checksum could not be verified. Clones share it.
+    failure: Arc<OnceLock<String>>,
 }
 
 impl SnapshotFile {
@@ -47,7 +49,11 @@ impl SnapshotFile {
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
         let (len_bytes, file) = opened.map_err(|error| go_error("open", path, &error))?;
         let file = Arc::new(file);
-        Ok(SnapshotFile { file, len_bytes })
+        Ok(SnapshotFile {
+            file,
+            len_bytes,
+            failure: Arc::default(),
+        })
     }
 
     /// Whether it ends with a checksum.
@@ -86,12 +92,15 @@ impl SnapshotFile {
     }
 
     /// Verifies the checksum on another thread while `work` runs, whose result counts only if it is right.
+    /// Otherwise its next read fails, so that it ends early.
     ///
     /// # Errors
     /// As [`SnapshotFile::verify`].
     pub(crate) fn verify_during<T>(&self, work: impl FnOnce() -> T) -> Result<T, String> {
+        let fail_reads = |error: &String| drop(self.failure.set(error.clone()));
+        let verify = || self.verify().inspect_err(fail_reads);
         thread::scope(|scope| {
-            let spawn = || thread::Builder::new().spawn_scoped(scope, || self.verify());
+            let spawn = || thread::Builder::new().spawn_scoped(scope, verify);
             // Without a checksum it fails at once.
             let Some(Ok(verifier)) = self.has_sum().then(spawn) else {
                 return self.verify().map(|()| work());
@@ -122,7 +131,31 @@ impl Source for SnapshotFile {
     }
 
     fn read_at(&self, offset: u64, len: usize) -> Result<Bytes, SourceError> {
+        if let Some(failure) = self.failure.get() {
+            return Err(SourceError(failure.clone()));
+        }
         self.bytes(offset, len)
             .map_err(|error| SourceError(error_words(&error)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::{Duration, Instant};
+
+    #[test]
+    fn a_wrong_checksum_ends_the_work_beside_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("s.db").display().to_string();
+        std::fs::write(&path, [0; 512 + SUM_BYTES]).unwrap();
+        let file = SnapshotFile::open(&path).unwrap();
+        let (reader, began) = (file.clone(), Instant::now());
+        let verified = file.verify_during(|| {
+            while reader.read_at(0, 1).is_ok() {
+                assert!(began.elapsed() < Duration::from_secs(60), "it goes on");
+            }
+        });
+        assert!(verified.unwrap_err().starts_with("expected sha256"));
     }
 }

@@ -1,7 +1,6 @@
 //! Builds a state from a snapshot.
 
 use tenet_base::Revision;
-use tenet_base::disk::Scratch;
 use tenet_bolt::BoltError;
 use tenet_runtime::{NewCluster, TakeInError, take_in};
 use tenet_state::{Import, State};
@@ -17,20 +16,15 @@ pub(super) struct Bump {
     pub(super) tell: fn(before: i64, after: i64),
 }
 
-/// The entries of a snapshot for `cluster`, and its newest revision. Values are buffered in `scratch`.
+/// Passes the entries of a snapshot to `import`. Also returns its newest revision.
 ///
 /// # Errors
 /// With the file, the position and what to do.
 pub(super) fn read(
     path: &str,
     file: SnapshotFile,
-    cluster: &NewCluster,
-    scratch: Option<Box<dyn Scratch>>,
+    mut import: Import,
 ) -> Result<(Import, Revision), String> {
-    let mut import = Import::new(config(), cluster.store());
-    if let Some(scratch) = scratch {
-        import = import.with_scratch(scratch);
-    }
     let newest = take_in(file, &mut import).map_err(|error| match error {
         TakeInError::File(error) if error != BoltError::NotADatabase => {
             format!("{path}: {error}; take another snapshot")
@@ -73,7 +67,6 @@ pub(super) fn config() -> tenet_state::Config {
 mod tests {
     use super::*;
     use tenet_bolt::{Planner, Writer};
-    use tenet_runtime::{Founder, NewCluster};
 
     /// The error for a file with these buckets of one entry each, after `change`.
     fn refusal(buckets: &[(&str, &[u8], &[u8])], change: impl FnOnce(&mut Vec<u8>)) -> String {
@@ -92,13 +85,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("s.db").display().to_string();
         std::fs::write(&path, bytes).unwrap();
-        let founder = Founder {
-            name: "default".to_owned(),
-            peer_urls: vec!["http://localhost:2380".to_owned()],
-        };
-        let cluster = NewCluster::new(vec![founder], "default", "t").unwrap();
+        let import = Import::new(config(), tenet_store::Store::default());
         let file = SnapshotFile::open(&path).unwrap();
-        let error = read(&path, file, &cluster, None).unwrap_err();
+        let error = read(&path, file, import).unwrap_err();
         error.strip_prefix(&path).unwrap().to_owned()
     }
 

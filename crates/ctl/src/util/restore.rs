@@ -11,6 +11,7 @@ use tenet_cli::resolved::Resolver;
 use tenet_cli::settings::Settings;
 use tenet_cli::value::parse_urls;
 use tenet_runtime::{Founder, NewCluster, RestoreTarget};
+use tenet_state::Import;
 
 use super::flags::{
     BUMP_REVISION, DATA_DIR, INITIAL_ADVERTISE_PEER_URLS, INITIAL_CLUSTER, INITIAL_CLUSTER_TOKEN,
@@ -71,7 +72,8 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
     tenet_runtime::raise_descriptor_limit();
     let restore = target.begin().map_err(|error| error.to_string())?;
     let scratch = restore.scratch().map_err(|error| error.to_string())?;
-    let read = || import::read(path, file.clone(), &cluster, Some(scratch));
+    let empty = Import::new(import::config(), cluster.store()).with_scratch(scratch);
+    let read = || import::read(path, file.clone(), empty);
     let entries = match settings.bool(&SKIP_HASH_CHECK) {
         true => read(),
         false => file

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use tenet_base::crc;
-use tenet_bolt::{BoltError, Content, Db};
+use tenet_bolt::{BoltError, Content, Db, ReadAhead};
 use tenet_cli::go::{error_words, quote};
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::print::{json, table};
@@ -61,7 +61,7 @@ fn status(invocation: &mut Invocation) -> Result<(), Failure> {
 }
 
 fn look(path: &str) -> Result<Status, String> {
-    let db = Db::open(SnapshotFile::open(path)?).map_err(|error| match error {
+    let db = Db::open(ReadAhead::new(SnapshotFile::open(path)?)).map_err(|error| match error {
         BoltError::NotADatabase => "invalid database".to_owned(),
         error => format!("{path}: {error}; take another snapshot"),
     })?;
@@ -80,7 +80,7 @@ fn look(path: &str) -> Result<Status, String> {
     read(&db).map_err(|error| format!("{path}: {error}"))
 }
 
-fn read(db: &Db<SnapshotFile>) -> Result<Status, String> {
+fn read(db: &Db<ReadAhead<SnapshotFile>>) -> Result<Status, String> {
     let mut status = Status {
         bytes: db.len_bytes(),
         hash: crc::crc32c(b""),
