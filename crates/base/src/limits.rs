@@ -460,8 +460,10 @@ pub const STORE_BYTES_BEHIND_INDEX_MIN: u64 = 64 * 1024 * 1024;
 pub const STORE_BYTES_BEHIND_INDEX_PER_BYTE: u64 = 16;
 /// Records behind the index from which on a member writes it when it stops,
 pub const STOP_RECORDS_BEHIND_INDEX_MIN: u64 = 10_000;
-/// unless it has more entries than this: then it may not be written within [`STOP_MS`].
+/// unless it has more entries than this,
 pub const STOP_INDEX_ENTRIES_MAX: u64 = 2_500_000;
+/// or its last file more bytes: then it may not be written within [`STOP_MS`].
+pub const STOP_INDEX_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Mean bytes of the records of a segment from which on it gets a hint file,
 pub const STORE_HINTED_RECORD_BYTES_MIN: usize = 512;
 /// if the segment has so many bytes for each of that file.

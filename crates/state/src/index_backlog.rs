@@ -1,9 +1,9 @@
 //! Decides when the records behind the index file cost a start more than a new file is worth.
 
 use tenet_base::limits::{
-    STOP_INDEX_ENTRIES_MAX, STOP_RECORDS_BEHIND_INDEX_MIN, STORE_BYTES_BEHIND_INDEX_MIN,
-    STORE_BYTES_BEHIND_INDEX_PER_BYTE, STORE_BYTES_BEHIND_INDEX_PER_ENTRY,
-    STORE_RECORDS_BEHIND_INDEX_MIN,
+    STOP_INDEX_BYTES_MAX, STOP_INDEX_ENTRIES_MAX, STOP_RECORDS_BEHIND_INDEX_MIN,
+    STORE_BYTES_BEHIND_INDEX_MIN, STORE_BYTES_BEHIND_INDEX_PER_BYTE,
+    STORE_BYTES_BEHIND_INDEX_PER_ENTRY, STORE_RECORDS_BEHIND_INDEX_MIN,
 };
 use tenet_mvcc::Mvcc;
 
@@ -39,6 +39,7 @@ impl Backlog {
     pub(crate) fn is_worth_a_later_stop(&self) -> bool {
         self.records >= STOP_RECORDS_BEHIND_INDEX_MIN
             && self.index_entries <= STOP_INDEX_ENTRIES_MAX
+            && self.index_file_bytes <= STOP_INDEX_BYTES_MAX
     }
 }
 
@@ -48,16 +49,17 @@ mod tests {
 
     #[test]
     fn a_stop_waits_only_for_a_small_index_that_lacks_many_records() {
-        for (index_entries, records, waits) in [
-            (50_000, 9_999, false),
-            (50_000, 10_000, true),
-            (10_000_000, 2_000_000, false),
+        for (index_entries, entry_bytes, records, waits) in [
+            (50_000, 10, 9_999, false),
+            (50_000, 10, 10_000, true),
+            (3_000_000, 10, 500_000, false),
+            (1_000_000, 200, 200_000, false),
         ] {
             let backlog = Backlog {
                 records,
                 bytes: records * 100,
                 index_entries,
-                index_file_bytes: index_entries * 10,
+                index_file_bytes: index_entries * entry_bytes,
             };
             assert_eq!(backlog.is_worth_a_later_stop(), waits);
         }
