@@ -15,7 +15,7 @@
 use crate::directory::{Directory, DirectoryBuilder, Step};
 use crate::segment::Record;
 use crate::{ReadError, Rev, varint};
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use std::fmt;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath};
@@ -94,6 +94,16 @@ pub struct SegmentMeta {
     pub records: u64,
     /// The checksum of its footer.
     pub footer_crc: u32,
+}
+
+impl SegmentMeta {
+    /// Appends it as the manifest and hint files have it.
+    pub(crate) fn encode(&self, out: &mut impl BufMut) {
+        for number in [self.id.0, self.bytes, self.records] {
+            out.put_u64_le(number);
+        }
+        out.put_u32_le(self.footer_crc);
+    }
 }
 
 /// Writes the file of a segment.

@@ -61,10 +61,7 @@ pub(crate) fn parse_name(name: &str) -> Option<FileId> {
 
 fn header(meta: &SegmentMeta) -> Vec<u8> {
     let mut header = MAGIC.to_vec();
-    for number in [meta.id.0, meta.bytes, meta.records] {
-        header.put_u64_le(number);
-    }
-    header.put_u32_le(meta.footer_crc);
+    meta.encode(&mut header);
     header
 }
 

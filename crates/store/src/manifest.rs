@@ -142,10 +142,7 @@ impl Manifest {
         out.put_i64_le(self.index.revision.get());
         out.put_u64_le(self.segments.len() as u64);
         for segment in &self.segments {
-            out.put_u64_le(segment.id.0);
-            out.put_u64_le(segment.bytes);
-            out.put_u64_le(segment.records);
-            out.put_u32_le(segment.footer_crc);
+            segment.encode(&mut out);
         }
         let sum = crc::crc32c(&out);
         out.put_u32_le(sum);
@@ -333,19 +330,23 @@ impl Rest<'_> {
     }
 }
 
-/// Files of the store that the manifest does not name, left by a job that did not finish.
+/// Files of the store that the manifest does not name, left by a job that did not finish. Hint files for
+/// which `keep_hints` is true are not among them.
 pub(crate) fn strays(
     view: &dyn DiskView,
     dir: &FilePath,
     manifest: Option<&Manifest>,
+    mut keep_hints: impl FnMut(FileId) -> bool,
 ) -> Result<Vec<FilePath>, ReadError> {
     let names = view.list(dir)?.unwrap_or_default();
     let named =
         |kind, id| manifest.is_some_and(|manifest| manifest.files().any(|file| file == (kind, id)));
-    let stray = |name: &String| match file::parse_name(name) {
+    let mut stray = |name: &String| match file::parse_name(name) {
         Some((kind, id)) => !named(kind, id),
         None => {
-            name == TEMPORARY || name.ends_with(DRAFT_ENDING) || hints::parse_name(name).is_some()
+            name == TEMPORARY
+                || name.ends_with(DRAFT_ENDING)
+                || hints::parse_name(name).is_some_and(|segment| !keep_hints(segment))
         }
     };
     Ok(names

@@ -4,7 +4,7 @@ use crate::file::{self, SegmentMeta};
 use crate::manifest::{Manifest, strays};
 use crate::segment::{Segment, Stored};
 use crate::segments::Store;
-use crate::{FileKind, ReadError, hints};
+use crate::{FileKind, ReadError};
 use std::sync::Arc;
 use tenet_base::cores::map_in_order;
 use tenet_base::disk::{DiskView, FilePath, FileReader};
@@ -87,15 +87,15 @@ pub struct Found {
 /// If a file is missing, damaged or of a newer format. Nothing was changed.
 pub fn open(view: &dyn DiskView, dir: &FilePath) -> Result<Found, OpenError> {
     let manifest = Manifest::read(view, dir)?;
-    let mut strays = strays(view, dir, manifest.as_ref())?;
-    let mut store = match manifest {
-        None => None,
-        Some(manifest) => Some(open_files(view, dir, manifest)?),
+    let mut store = manifest
+        .map(|manifest| open_files(view, dir, manifest))
+        .transpose()?;
+    let strays = match &mut store {
+        Some(Opened {
+            store, manifest, ..
+        }) => strays(view, dir, Some(manifest), |id| store.keep_hints(id))?,
+        None => strays(view, dir, None, |_| false)?,
     };
-    if let Some(Opened { store, .. }) = &mut store {
-        strays
-            .retain(|path| !hints::parse_name(path.name()).is_some_and(|id| store.keep_hints(id)));
-    }
     Ok(Found { store, strays })
 }
 

@@ -23,13 +23,23 @@ static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);
 pub(crate) struct ScratchFile {
     file: Arc<OpenFile>,
     len_bytes: u64,
-    is_synced: bool,
+    purpose: Purpose,
     /// Where drafts are written instead, until one fails.
     drafts: Option<Roots>,
-    /// For a store that does not exist yet: the directory of the drafts, and their syncs.
-    staged: Option<(FilePath, LateSyncs)>,
     /// The drafts that are left in the page cache, oldest first, with their bytes.
     cached: VecDeque<(Arc<OpenFile>, u64)>,
+}
+
+/// Where the values go in the end.
+#[derive(Debug)]
+enum Purpose {
+    /// They are only read, or copied.
+    Temporary,
+    RunningMember,
+    FirstStore {
+        drafts_dir: FilePath,
+        syncs: LateSyncs,
+    },
 }
 
 impl ScratchFile {
@@ -44,9 +54,8 @@ impl ScratchFile {
         Ok(ScratchFile {
             file: Arc::new(OpenFile { path, file }),
             len_bytes: 0,
-            is_synced: false,
+            purpose: Purpose::Temporary,
             drafts: None,
-            staged: None,
             cached: VecDeque::new(),
         })
     }
@@ -55,7 +64,7 @@ impl ScratchFile {
     /// steps: otherwise the system writes gigabytes at once, and the log waits for them.
     pub(crate) fn of_member(self, roots: Roots) -> Self {
         ScratchFile {
-            is_synced: true,
+            purpose: Purpose::RunningMember,
             drafts: Some(roots),
             ..self
         }
@@ -70,7 +79,10 @@ impl ScratchFile {
         let file = Self::create(&roots.locate(&dir.join("scratch")))?;
         Ok(ScratchFile {
             drafts: Some(roots.clone()),
-            staged: Some((dir, syncs.clone())),
+            purpose: Purpose::FirstStore {
+                drafts_dir: dir,
+                syncs: syncs.clone(),
+            },
             ..file
         })
     }
@@ -92,12 +104,12 @@ impl ScratchFile {
         fs::remove_file(link)?;
         let mut len_bytes = 0;
         for piece in pieces {
-            append(&writer, &mut len_bytes, piece, self.is_synced)?;
+            append(&writer, &mut len_bytes, piece, &self.purpose)?;
         }
         // No other descriptor would be told of an error once this one is closed.
-        match &self.staged {
-            Some((_, syncs)) => syncs.begin(path.clone(), writer),
-            None => writer.sync_data()?,
+        match &self.purpose {
+            Purpose::FirstStore { syncs, .. } => syncs.begin(path.clone(), writer),
+            _ => writer.sync_data()?,
         }
         Ok(reader)
     }
@@ -119,7 +131,7 @@ impl Scratch for ScratchFile {
     fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
         let offset = self.len_bytes;
         let OpenFile { path, file } = &*self.file;
-        let written = append(file, &mut self.len_bytes, bytes, self.is_synced);
+        let written = append(file, &mut self.len_bytes, bytes, &self.purpose);
         written.map_err(|error| disk_error("write", path.clone(), &error))?;
         Ok((Arc::clone(&self.file) as _, offset))
     }
@@ -137,7 +149,10 @@ impl Drafts for ScratchFile {
     ) -> Result<(FilePath, Arc<dyn FileReader>), DiskError> {
         let roots = self.drafts.take().expect("it has offered drafts");
         let number = NEXT_DRAFT.fetch_add(1, Ordering::Relaxed);
-        let dir = self.staged.as_ref().map_or(dir, |(dir, _)| dir);
+        let dir = match &self.purpose {
+            Purpose::FirstStore { drafts_dir, .. } => drafts_dir,
+            _ => dir,
+        };
         let path = dir.join(&format!("{number}{DRAFT_ENDING}"));
         let file = self.write_draft(&roots, &path, pieces).map_err(|error| {
             tracing::warn!(
@@ -163,12 +178,12 @@ fn create_new(path: &Path) -> io::Result<File> {
     options.mode(0o600).open(path)
 }
 
-fn append(file: &File, len_bytes: &mut u64, bytes: &[u8], is_synced: bool) -> io::Result<()> {
+fn append(file: &File, len_bytes: &mut u64, bytes: &[u8], purpose: &Purpose) -> io::Result<()> {
     let offset = *len_bytes;
     file.write_all_at(bytes, offset)?;
     *len_bytes += bytes.len() as u64;
     let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
-    if is_synced && step(*len_bytes) > step(offset) {
+    if matches!(purpose, Purpose::RunningMember) && step(*len_bytes) > step(offset) {
         file.sync_data()?;
     }
     Ok(())

@@ -30,7 +30,11 @@ impl Store {
             view: &self.list,
             directory,
             slots: directory.lower_bound(self.first_unindexed())..directory.len(),
-            hints: HintReader::open(disk, &self.dir, *meta),
+            hints: self
+                .hints
+                .files
+                .get(&meta.id)
+                .and_then(|_| HintReader::open(disk, &self.dir, *meta)),
         });
         files.collect()
     }
