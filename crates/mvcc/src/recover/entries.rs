@@ -93,3 +93,27 @@ pub(super) fn is_possible(key: &[u8], entry: &Entry) -> bool {
 pub(super) fn is_mark(key: &[u8], entry: &Entry) -> bool {
     key.is_empty() && *entry == Entry::new(entry.rev(), 0, 0, false)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::index_file::{put_key, put_numbers};
+
+    #[test]
+    fn an_entry_shares_all_that_it_can_whatever_the_file_says() {
+        for (key, said) in ["ab", "abb", "abc", "abcd", "abd"]
+            .into_iter()
+            .flat_map(|key| [(key, 0), (key, 2)])
+        {
+            let (mut bytes, key) = (Vec::new(), key.as_bytes());
+            for stored in [Delta::of(b"abc", 0), Delta::of(key, said)] {
+                put_key(&mut bytes, stored);
+                put_numbers(&mut bytes, &Entry::new(Rev::new(2, 0), 2, 1, false));
+            }
+            let mut reader = EntryReader::new(&bytes);
+            let step = reader.read().and_then(|_| reader.read()).unwrap();
+            assert_eq!(step.key, Delta::between(b"abc", key));
+            assert_eq!((reader.key(), step.order), (key, b"abc"[..].cmp(key)));
+        }
+    }
+}

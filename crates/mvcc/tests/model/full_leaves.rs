@@ -10,8 +10,15 @@ use tenet_proto::etcdserverpb::RangeRequest;
 /// The version of each live key.
 type Versions = BTreeMap<Bytes, i64>;
 
+/// The number of the first key, which is too long to be added in place.
+const FIRST: usize = 999;
+
 fn write(mvcc: &mut Mvcc, versions: &mut Versions, number: usize, is_delete: bool) {
-    let (key, mut txn) = (Bytes::from(format!("{number:04}")), mvcc.begin());
+    let padding = if number == FIRST { 200 } else { 0 };
+    let (key, mut txn) = (
+        Bytes::from(format!("{number:04}{:padding$}", "")),
+        mvcc.begin(),
+    );
     if is_delete {
         assert_eq!(txn.delete(&key), versions.remove(&key).is_some());
     } else {
@@ -43,9 +50,9 @@ fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
     for (keys, at) in places {
         for deletes in [[true, false, false], [false, true, false]] {
             let (mut mvcc, mut versions) = (Mvcc::default(), Versions::new());
-            // The first key comes last. It lacks the prefix of the others, so the leaf is copied, and has all
-            // keys among its entries. The even numbers are left free.
-            for number in (1..keys).map(|key| 1_000 + 2 * key - 1).chain([999]) {
+            // The first key comes last, so the leaf is copied, and has all keys among its entries.
+            // The even numbers are left free.
+            for number in (1..keys).map(|key| 1_000 + 2 * key - 1).chain([FIRST]) {
                 write(&mut mvcc, &mut versions, number, false);
             }
             let mut views = Vec::new();
@@ -59,4 +66,20 @@ fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
                 .for_each(|(view, versions)| assert_shows(view, versions));
         }
     }
+}
+
+#[test]
+fn what_neighbours_have_in_common_is_stored_once() {
+    let (mut mvcc, keys) = (Mvcc::default(), 12_000);
+    let mut txn = mvcc.begin();
+    for number in (0..keys).map(|at| at * 7_919 % keys) {
+        let key = format!("/pods/{:04}-{:-<100}{:02}", number / 12, "", number % 12);
+        txn.put(&key.into(), &Bytes::new(), LeaseId::ZERO);
+    }
+    txn.end();
+    let stats = mvcc.index_stats();
+    assert!(
+        stats.live_keys == keys && stats.bytes < 32 * keys,
+        "{stats:?}"
+    );
 }
