@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
+use tenet_base::cache_lines::prefetch;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::world::SplitMix64;
 use tenet_base::{Revision, Rng as _, limits};
@@ -422,29 +423,36 @@ impl Hub {
 
     fn route(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
         if self.watchers.len() > 0 {
-            self.route_changes(view, wakes);
+            // Taken out, so that what was found in it can be kept while watchers change.
+            let index = std::mem::take(&mut self.index);
+            self.route_changes(&index, view, wakes);
+            self.index = index;
         }
         self.routed = self.routed.max(view.revision().0);
     }
 
-    fn route_changes(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
+    fn route_changes(
+        &mut self,
+        index: &InterestIndex<u32>,
+        view: &Arc<View>,
+        wakes: &mut Vec<Waker>,
+    ) {
         let source = &self.source.advance(view, self.routed + 1);
         let mut events = view
             .events(Revision(self.routed + 1), ReadMode::Blocking)
             .map(|event| event.expect("the newest changes are in memory"))
             .peekable();
         let mut run: Option<Run> = None;
-        // The first watcher of each interest in the change, and in the one before.
+        // The watchers of each interest in the change, and in the one before.
         let (mut groups, mut before) = (Vec::new(), Vec::new());
         while let Some(event) = events.next() {
             let is_last = events
                 .peek()
                 .is_none_or(|next| next.revision != event.revision);
             if event.sub > 0 || !is_last {
-                self.route_run(run.take(), source, wakes);
+                self.route_run(run.take(), &groups, source, wakes);
                 let (watchers, touched) = (&mut self.watchers, &mut self.touched);
-                self.index
-                    .each(&event.key, |slot| touch(watchers, touched, slot, &event));
+                index.each(&event.key, |slot| touch(watchers, touched, slot, &event));
                 if is_last {
                     self.flush(source, wakes);
                 }
@@ -452,21 +460,31 @@ impl Hub {
             }
             std::mem::swap(&mut groups, &mut before);
             groups.clear();
-            self.index
-                .each_group(&event.key, |slots| groups.push(slots[0]));
-            if !(groups == before && run.as_mut().is_some_and(|run| run.extend(&event))) {
-                self.route_run(run.take(), source, wakes);
+            index.each_group(&event.key, |slots| {
+                prefetch(self.watchers.get(slots[0]));
+                groups.push(slots);
+            });
+            let first = |slots: &&[u32]| slots[0];
+            let is_same = groups.iter().map(first).eq(before.iter().map(first));
+            if !(is_same && run.as_mut().is_some_and(|run| run.extend(&event))) {
+                self.route_run(run.take(), &before, source, wakes);
                 run = (!groups.is_empty()).then(|| Run::new(event));
             }
         }
-        self.route_run(run, source, wakes);
+        self.route_run(run, &groups, source, wakes);
     }
 
-    fn route_run(&mut self, run: Option<Run>, source: &Arc<Source>, wakes: &mut Vec<Waker>) {
+    fn route_run(
+        &mut self,
+        run: Option<Run>,
+        groups: &[&[u32]],
+        source: &Arc<Source>,
+        wakes: &mut Vec<Waker>,
+    ) {
         let Some(Run { event, last, bytes }) = run else {
             return;
         };
-        self.index.each(&event.key, |slot| {
+        for &slot in groups.iter().copied().flatten() {
             let watcher = self.watchers.get_mut(slot);
             if watcher.wants(&event, last) {
                 let first = event.revision.0.max(watcher.min_revision);
@@ -474,7 +492,7 @@ impl Hub {
                 watcher.part_bytes = bytes;
                 self.touched.push(slot);
             }
-        });
+        }
         self.flush(source, wakes);
     }
 
