@@ -24,6 +24,7 @@ use crate::payload::{
 };
 use crate::read_back::Span;
 use std::collections::VecDeque;
+use tenet_base::cache_lines::prefetch;
 use tenet_base::disk::{DiskOp, FilePath};
 use tenet_base::{Index, limits};
 use tenet_proto::raftpb::{Entry, HardState};
@@ -279,7 +280,11 @@ impl WalWriter {
         let bytes = batch_bytes(entries);
         self.make_room(bytes, ops);
         let mut encoder = Encoder::new(self.crc, bytes as usize);
-        for entry in entries {
+        for (at, entry) in entries.iter().enumerate() {
+            // Another thread has written it.
+            if let Some(next) = entries.get(at + 1) {
+                prefetch(&next.data[..]);
+            }
             self.append_entry(entry, &mut encoder);
         }
         self.finish_batch(state, encoder, ops);
