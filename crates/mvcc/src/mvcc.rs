@@ -115,9 +115,15 @@ impl Mvcc {
     /// Like [`Mvcc::prefetch`]. Returns a guess of the revisions that writes of these keys will supersede.
     pub fn prefetch_revisions<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) -> Vec<Rev> {
         let mut taken = ArrayVec::<_, PREFETCH_KEYS_MAX>::new();
-        self.prefetch(keys.inspect(|key| taken.push(*key)));
-        let head = |key| self.tree.head_by(key, Some(self.paths.peek(key)?));
-        Vec::from_iter(taken.into_iter().filter_map(head).map(|head| head.rev()))
+        self.prefetch(keys.take(PREFETCH_KEYS_MAX).inspect(|key| taken.push(*key)));
+        let head = |key: &&[u8]| Some(self.tree.head_by(key, Some(self.paths.peek(key)?))?.rev());
+        // Each costs a second search of its leaf. If the first keys are new, probably all are.
+        let (first, later) = taken.split_at(taken.len() / 4);
+        let mut found = Vec::from_iter(first.iter().filter_map(head));
+        if first.is_empty() || !found.is_empty() {
+            found.extend(later.iter().filter_map(head));
+        }
+        found
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with
