@@ -576,3 +576,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn keys_behind_one_that_the_index_file_leaves_out_are_whole() {
+    let mut mvcc = Mvcc::default();
+    for key in ["aaaa", "abb1", "abb2"] {
+        put(&mut mvcc, key);
+    }
+    let mut txn = mvcc.begin();
+    assert!(txn.delete(&"abb1".into()));
+    txn.end();
+    put(&mut mvcc, "c");
+    mvcc.compact(6).unwrap();
+    mvcc.publish(Index(9), Term(2));
+    let view = recover(&flushed(&mut mvcc)).unwrap().views().load();
+    assert!(view.find(b"abb1", 6).is_none() && view.find(b"abb2", 6).is_some());
+}
