@@ -99,10 +99,6 @@ fn puts(
 ) -> Result<Measured, Failure> {
     bench.settle();
     let words = format!("{put} --order random --duration 2s");
-    let mut report = by_thread(std::slice::from_ref(server), bench, &words, 1.0)?;
-    // It has no such thread.
-    if server.kind == Kind::Etcd {
-        report["findings"]["applier"].take();
-    }
+    let report = by_thread(std::slice::from_ref(server), bench, &words, 1.0)?;
     Ok(Measured { scenario, report })
 }

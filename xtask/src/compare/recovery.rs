@@ -19,7 +19,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 The page cache is empty before each start, but for the one that follows the restore.
-The stores with millions of keys are the same files for all. Their keys were overwritten at random until the index was written. They were killed with `kill -9` near their worst moment, before the next [flush with index](store-format.md#jobs): 580,000 overwrites of 1 kB later, 2.4 million of 76 bytes, or 480,000 of one key.
+The stores with millions of keys are the same files for all. Random keys, or the hot one, were overwritten until the index was written. They were killed with `kill -9` near their worst moment, before the next [flush with index](store-format.md#jobs): 580,000 overwrites of 1 kB later, 2.4 million of 76 bytes, or 480,000 of one key.
 The cloud's disk is that of [lists](#lists), and comes with one core.
 For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, is killed, and starts with that disk.
 The snapshot is one file for all, made by Tenet: a million puts of 500 bytes to random keys. Its restore and the start have both cores. Then a learner joins that member, on one of these cores.
@@ -31,6 +31,8 @@ The directory of etcd has a million keys of 1 kB, and was made by `tenet util mi
 const INPUTS: &str = "target/compare/inputs";
 /// Puts between two looks at the index.
 const STEP_PUTS: u64 = 20_000;
+/// After so many the index of each store is long overdue.
+const INDEX_DUE_PUTS: u64 = 10_000_000;
 
 /// A store that was killed long after it had written its index.
 struct LargeStore {
@@ -152,6 +154,11 @@ impl Setup<'_> {
             while index_revision(server)? < space.keys {
                 overwritten.put(server, bench, "random", STEP_PUTS)?;
                 revision += STEP_PUTS;
+                if revision > space.keys + INDEX_DUE_PUTS {
+                    return Err(Failure::Text(
+                        "the index is not written; do the puts fail?".to_owned(),
+                    ));
+                }
             }
             let last = index_revision(server)? + space.keys * store.overwrites_per_mille / 1_000;
             overwritten.put(

@@ -189,7 +189,8 @@ fn with_own_seed(words: &str) -> String {
     words.replace("--order random", &format!("--order random --seed {seed}"))
 }
 
-fn once_by_thread(
+/// The same without a second attempt.
+pub(super) fn once_by_thread(
     members: &[Server],
     bench: &Bench,
     words: &str,
@@ -199,6 +200,10 @@ fn once_by_thread(
     let (before, synced) = (read(), members[0].wal_syncs());
     let mut report = bench.run_on(members, words)?;
     let after = read();
+    // It has no such threads.
+    if members[0].kind == Kind::Etcd {
+        return Ok(report);
+    }
     let operations = report["answers"].as_f64().unwrap_or(0.0) / responses;
     let us = |at: usize| {
         let each = after.iter().zip(&before);

@@ -25,13 +25,14 @@ const CALLS: &[&str] = &[
 ];
 const CLIENTS: [&str; 2] = ["--conns 3 --clients 3", "--conns 30 --clients 900"];
 
-/// More calls for a second each. The last creates keys of its own.
+/// More calls for a second each. The last two create keys of their own.
 const OTHER_CALLS: &[&str] = &[
     "put --gateway --conns 20 --clients 20",
     "watch --watchers 3000 --target each --conns 6 --clients 100",
     "watch --watchers 300 --target range --stream-each --conns 6 --clients 100",
     "watch --watchers 300 --conns 6 --clients 50 --await-events --key-space-size 1",
     "put --conns 6 --clients 900 --prefix /events/ --key-space-size 1000000000000",
+    "put --conns 6 --clients 900 --prefix /events/ --key-form pods --key-size 64",
 ];
 
 /// Runs the work with a program as servers and as clients. All of them end by themselves or by SIGTERM.
