@@ -242,6 +242,7 @@ impl Describe for Watching {
             "target": self.target.name(),
             "stream_each": self.stream_each,
             "deaf": self.deaf,
+            "prev_kv": self.prev_kv,
             "await_events": self.await_events,
             "history": self.history,
             "clients": self.clients,

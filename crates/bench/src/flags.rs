@@ -292,6 +292,7 @@ pub(crate) const WATCH: Group = Group {
         &TARGET,
         &STREAM_EACH,
         &DEAF,
+        &PREV_KV,
         &AWAIT_EVENTS,
         &HISTORY,
     ],

@@ -234,6 +234,7 @@ pub(crate) struct Watching {
     pub(crate) target: Target,
     pub(crate) stream_each: bool,
     pub(crate) deaf: usize,
+    pub(crate) prev_kv: bool,
     pub(crate) await_events: bool,
     pub(crate) history: bool,
     /// The number of events that each watch receives from the history.
@@ -542,6 +543,7 @@ fn watching(settings: &Settings) -> Result<Watching, String> {
         },
         stream_each: settings.bool(&STREAM_EACH),
         deaf: size(settings, &DEAF),
+        prev_kv: settings.bool(&PREV_KV),
         await_events: settings.bool(&AWAIT_EVENTS),
         history: settings.bool(&HISTORY),
         operations: settings.uint(&TOTAL),

@@ -169,7 +169,7 @@ async fn open_deaf(run: &Rc<Run>) -> Result<Vec<Duplex>, BenchError> {
     for connection in connect(run, run.options.deaf, WATCH).await? {
         let opened = async {
             let mut stream = connection.open_stream().await?;
-            let everything = create(run.keys.key(0), run.keys.end(), 0);
+            let everything = create(run.keys.key(0), run.keys.end(), 0, false);
             stream.send(wire::frame(&everything))?;
             stream.next::<WatchResponse>().await?;
             Ok(stream)
@@ -180,12 +180,13 @@ async fn open_deaf(run: &Rc<Run>) -> Result<Vec<Duplex>, BenchError> {
     Ok(streams)
 }
 
-fn create(key: Bytes, range_end: Bytes, start_revision: i64) -> WatchRequest {
+fn create(key: Bytes, range_end: Bytes, start_revision: i64, prev_kv: bool) -> WatchRequest {
     WatchRequest {
         request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
             key,
             range_end,
             start_revision,
+            prev_kv,
             ..WatchCreateRequest::default()
         })),
     }
@@ -208,7 +209,12 @@ impl Run {
             }
             Target::All => (self.keys.key(0), self.keys.end()),
         };
-        create(key, end, i64::from(self.options.history))
+        create(
+            key,
+            end,
+            i64::from(self.options.history),
+            self.options.prev_kv,
+        )
     }
 
     /// The number of keys in each range.
