@@ -299,7 +299,8 @@ pub trait FileReader: Send + Sync + fmt::Debug {
     /// If they cannot be read, or the file ends earlier.
     fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError>;
 
-    /// Like [`FileReader::read`], but `None` if the system does not have all of it in memory.
+    /// Like [`FileReader::read`], but `None` if the system does not have all of it in memory. It may begin
+    /// to load the rest then, as Linux does.
     ///
     /// # Errors
     /// As [`FileReader::read`].

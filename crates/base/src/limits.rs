@@ -144,6 +144,8 @@ pub const PEER_SNAPSHOT_ANSWER_MS: u64 = 300_000;
 
 /// Size at which a WAL segment is closed and the next one begins.
 pub const WAL_SEGMENT_BYTES: u64 = 64_000_000;
+/// Largest buffer of a batch that the WAL keeps for the next.
+pub const WAL_KEPT_BUFFER_BYTES_MAX: usize = LOG_BATCH_BYTES_MAX;
 /// Bytes of one write to the WAL that bypasses the page cache. A larger batch takes several.
 pub const WAL_DIRECT_WRITE_BYTES_MAX: usize = 1024 * 1024;
 /// Largest append to the WAL after which zeros are written ahead. Larger ones would gain little, and
@@ -194,6 +196,8 @@ pub const WATCH_RESPONSES_WAITING_MAX: usize = 64;
 pub const WATCH_RESPONSE_REVISIONS_MAX: usize = 1_000;
 /// Size of the events at which a response to a watch that is catching up ends.
 pub const WATCH_RESPONSE_BYTES: usize = 512 * 1024;
+/// Events whose previous values are looked up and read together.
+pub const WATCH_GROUP_EVENTS: usize = 32;
 /// Bytes of several revisions that a watch gets in one response while changes are routed to it.
 pub const WATCH_RUN_BYTES_MAX: usize = 64 * 1024;
 /// Responses with events that wait on a watch stream, from which on the next changes of a watch are
@@ -391,6 +395,8 @@ pub const RANGE_SORTS_MAX: usize = 2;
 pub const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Reads that wait for the medium at the same time; further ones wait for these.
 pub const COLD_READS_MAX: usize = 16;
+/// Further reads that they begin meanwhile, all together, so that the medium works on several at once.
+pub const OVERLAPPED_READS_MAX: usize = 16;
 /// Files that wait to be closed in the background; further ones are closed at once.
 pub const FILES_CLOSING_MAX: usize = 1_024;
 /// Bytes of records that the store collects for one segment.

@@ -7,14 +7,15 @@
 //!
 //! With [`ReadMode::Cached`], reads that would wait for the disk fail with [`ReadError::Cold`].
 
-use crate::index::{Position, Tree};
+use crate::index::{PREFETCH_KEYS_MAX, Position, Tree};
 use crate::interest::Interest;
 use crate::view::View;
 use crate::{record, request::MvccError};
 use bytes::Bytes;
 use std::ops::ControlFlow;
 use tenet_base::Revision;
-use tenet_store::{ReadError, ReadMode, Record, Rev};
+use tenet_base::limits::{WATCH_GROUP_EVENTS, WATCH_RUN_BYTES_MAX};
+use tenet_store::{ReadError, ReadMode, Record, RecordInfo, Rev};
 
 /// One change of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,11 +77,22 @@ impl View {
         last: u32,
         mode: ReadMode,
     ) -> impl Iterator<Item = Result<Event, ReadError>> + '_ {
-        let records = self.store.scan_with(Rev::new(revision.0, first), mode);
-        let end = Rev::new(revision.0, last);
-        records
-            .take_while(move |found| found.as_ref().map_or(true, |found| found.rev <= end))
-            .map(|found| found.map(Event::of))
+        self.events_between(
+            Rev::new(revision.0, first),
+            Rev::new(revision.0, last),
+            mode,
+        )
+    }
+
+    /// The changes from `first` to `last`. No others are read.
+    pub fn events_between(
+        &self,
+        first: Rev,
+        last: Rev,
+        mode: ReadMode,
+    ) -> impl Iterator<Item = Result<Event, ReadError>> + '_ {
+        let records = self.store.scan_between(first, last, mode);
+        records.map(|found| found.map(Event::of))
     }
 
     /// The changes of a history, which must come from this view.
@@ -92,8 +104,38 @@ impl View {
         history: &'a History,
         mode: ReadMode,
     ) -> impl Iterator<Item = Result<Event, ReadError>> + 'a {
-        let find = move |&rev| Ok(Event::of(record::named(rev, self.store.find(rev, mode)?)));
-        history.0.iter().map(find)
+        let mut rest = history.0.iter().map(|rev| self.record_info(*rev));
+        let groups = std::iter::from_fn(move || {
+            let (mut group, mut bytes) = (Vec::new(), 0);
+            while group.len() < WATCH_GROUP_EVENTS
+                && bytes < WATCH_RUN_BYTES_MAX
+                && let Some(next) = rest.next()
+            {
+                bytes += next.len;
+                group.push(next);
+            }
+            (!group.is_empty()).then_some(group)
+        });
+        groups.flat_map(move |group| self.read_events(group, mode))
+    }
+
+    /// A result for each record. They are read one by one only if some cannot be read.
+    fn read_events(
+        &self,
+        records: Vec<RecordInfo>,
+        mode: ReadMode,
+    ) -> impl Iterator<Item = Result<Event, ReadError>> {
+        let mut together = self
+            .read_records(records.iter().map(|info| info.rev).collect(), mode)
+            .ok();
+        let read = move |info: RecordInfo| {
+            let data = match &mut together {
+                Some(all) => all.next(),
+                None => self.store.read(info.rev, mode)?,
+            };
+            Ok(Event::of(info.with_data(record::named(info.rev, data))))
+        };
+        records.into_iter().map(read)
     }
 
     /// The changes of `keys` from revision `from` on; `None` if finding them takes more than
@@ -130,6 +172,48 @@ impl View {
             return Ok(None);
         };
         Ok(Some(record::named(rev, self.store.read(rev, mode)?)))
+    }
+
+    /// The record that [`View::before`] would read for each event; `None` also if it is compacted or the
+    /// event creates its key.
+    #[must_use]
+    pub fn previous_records(&self, events: &[Event]) -> Vec<Option<RecordInfo>> {
+        let has_one = |event: &&Event| !event.is_create && event.revision.0 > self.compacted;
+        let mut revs = Vec::with_capacity(events.len());
+        for group in events.chunks(PREFETCH_KEYS_MAX) {
+            let keys = group.iter().filter(has_one).map(|event| &event.key[..]);
+            let mut paths = self.tree.prefetch(keys);
+            revs.extend(group.iter().map(|event| {
+                let Event { key, revision, .. } = Some(event).filter(has_one)?;
+                let entry = self.tree.find_by(key, revision.0 - 1, paths.take(key))?;
+                (!entry.tombstone).then(|| entry.rev())
+            }));
+        }
+        // In a loop of their own the cache misses in the directories overlap.
+        Vec::from_iter(revs.into_iter().map(|rev| Some(self.record_info(rev?))))
+    }
+
+    /// Reads records of this view together.
+    ///
+    /// # Errors
+    /// If one of them cannot be read.
+    ///
+    /// # Panics
+    /// If the view lacks one.
+    pub fn read_records(
+        &self,
+        revs: Vec<Rev>,
+        mode: ReadMode,
+    ) -> Result<impl Iterator<Item = Bytes> + use<>, ReadError> {
+        let read = self.store.read_many(&revs, mode)?;
+        Ok(revs
+            .into_iter()
+            .zip(read)
+            .map(|(rev, data)| record::named(rev, data)))
+    }
+
+    fn record_info(&self, rev: Rev) -> RecordInfo {
+        record::named(rev, self.store.info(rev))
     }
 }
 

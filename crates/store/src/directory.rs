@@ -208,6 +208,12 @@ impl Directory {
         (at < self.len() && self.rev(at) == rev).then_some(at)
     }
 
+    /// The position of the first record after `rev`.
+    pub(crate) fn upper_bound(&self, rev: Rev) -> usize {
+        let at = self.lower_bound(rev);
+        at + usize::from(at < self.len() && self.rev(at) == rev)
+    }
+
     /// The position of the first record at or after `rev`.
     ///
     /// Main revisions are nearly dense, so the position is estimated from the distance and the

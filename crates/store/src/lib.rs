@@ -23,6 +23,7 @@ mod job;
 mod manifest;
 mod many;
 mod open;
+mod overlap;
 mod record_set;
 mod rev;
 mod scrub;

@@ -1,5 +1,7 @@
 //! Reads of many records at once, with one call of the system for neighbours in a file.
 //!
+//! A reader that may wait first asks for several without waiting, so that the disk works on them together.
+//!
 //! Invariants: no page of a file is read that single reads would not read; only wanted records are
 //! checked; the result keeps at most twice its own bytes of a file in memory.
 
@@ -37,15 +39,31 @@ impl View {
             }));
         }
         wanted.sort_unstable_by_key(|one| (one.segment as u64) << 32 | one.at as u64);
-        for mut rest in wanted.chunk_by(|one, next| one.segment == next.segment) {
-            let segment = self.segment(rest[0].segment).expect("just found");
-            while !rest.is_empty() {
-                let (run, later) = rest.split_at(neighbours(segment, rest));
+        let mut begun = Vec::new();
+        let mut runs = self.runs(&wanted).peekable();
+        while let Some((segment, run)) = runs.next() {
+            let overlaps = mode == ReadMode::Blocking && runs.peek().is_some();
+            if overlaps && let Some(permit) = self.overlapped.try_add() {
+                match read_run(segment, run, ReadMode::Cached, &mut found) {
+                    Err(ReadError::Cold) => begun.push((segment, run, permit)),
+                    read => read?,
+                }
+                continue;
+            }
+            read_run(segment, run, mode, &mut found)?;
+            for (segment, run, _permit) in begun.drain(..) {
                 read_run(segment, run, mode, &mut found)?;
-                rest = later;
             }
         }
         Ok(found)
+    }
+
+    /// Splits records, which must ascend, into those that are read together.
+    fn runs<'a>(&self, mut rest: &'a [Wanted]) -> impl Iterator<Item = (&Segment, &'a [Wanted])> {
+        std::iter::from_fn(move || {
+            let segment = &**self.segment(rest.first()?.segment).expect("just found");
+            Some((segment, rest.split_off(..neighbours(segment, rest))?))
+        })
     }
 }
 
@@ -56,7 +74,10 @@ fn neighbours(segment: &Segment, wanted: &[Wanted]) -> usize {
     }
     let span = |one: Wanted| segment.directory().span(one.at);
     let end_max = span(wanted[0]).start + READ_BYTES.1;
-    let near = wanted.windows(2).take_while(|pair| {
+    let pairs = wanted
+        .windows(2)
+        .take_while(|pair| pair[0].segment == pair[1].segment);
+    let near = pairs.take_while(|pair| {
         let next = span(pair[1]);
         next.start <= span(pair[0]).end + GAP_BYTES_MAX && next.end <= end_max
     });
@@ -95,15 +116,30 @@ mod tests {
     use crate::view::Placed;
     use std::sync::{Arc, Mutex};
     use tenet_base::disk::{DiskError, FilePath, FileReader};
+    use tenet_base::limits::OVERLAPPED_READS_MAX;
     use tenet_base::world::SplitMix64;
     use tenet_base::{Rng as _, crc};
 
     /// The main revision of the record with a wrong checksum.
     const DAMAGED: i64 = 900;
 
-    /// An endless file that is never cached, and the lengths of its reads.
+    /// An endless file that is never cached.
     #[derive(Debug, Default)]
-    struct Counted(Mutex<Vec<usize>>);
+    struct Counted {
+        /// The offsets of reads that were begun without waiting, and not repeated yet.
+        begun: Mutex<Vec<u64>>,
+        /// The length of each read that has waited, and how many others were under way.
+        waited: Mutex<Vec<(usize, usize)>>,
+    }
+
+    impl Counted {
+        /// The lengths of the reads, the longest first.
+        fn lens(&self) -> Vec<usize> {
+            let mut lens = Vec::from_iter(self.waited.lock().unwrap().iter().map(|read| read.0));
+            lens.sort_by(|one, next| next.cmp(one));
+            lens
+        }
+    }
 
     fn content(offset: u64, len: usize) -> Bytes {
         (offset..).take(len).map(|at| (at % 251) as u8).collect()
@@ -111,11 +147,14 @@ mod tests {
 
     impl FileReader for Counted {
         fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-            self.0.lock().unwrap().push(len);
+            let mut begun = self.begun.lock().unwrap();
+            begun.retain(|other| *other != offset);
+            self.waited.lock().unwrap().push((len, begun.len()));
             Ok(content(offset, len))
         }
 
-        fn read_cached(&self, _: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
+        fn read_cached(&self, offset: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
+            self.begun.lock().unwrap().push(offset);
             Ok(None)
         }
     }
@@ -134,8 +173,7 @@ mod tests {
             let stored = Stored::new(FilePath::new("file"), Arc::clone(&file) as _);
             Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
         });
-        let (sealed, tail) = (Arc::new(sealed.into()), Arc::default());
-        (View { sealed, tail }, file)
+        (View::of_sealed(sealed.into()), file)
     }
 
     fn revs(mains: &[i64]) -> Vec<Rev> {
@@ -171,7 +209,36 @@ mod tests {
             let cached = view.read_many(&revs(&mains), ReadMode::Cached);
             assert_eq!(cached, Err(ReadError::Cold));
             view.read_many(&revs(&mains), ReadMode::Blocking).unwrap();
-            assert_eq!(*file.0.lock().unwrap(), reads, "{mains:?}");
+            assert_eq!(file.lens(), reads, "{mains:?}");
+        }
+    }
+
+    #[test]
+    fn cold_reads_overlap_as_far_as_other_readers_leave_room() {
+        let (view, file) = stored(|| 5_000);
+        let (other, far_apart) = (view.clone(), revs(&Vec::from_iter((100..600).step_by(9))));
+        for taken in [OVERLAPPED_READS_MAX, 5, 0] {
+            let _permits = Vec::from_iter((0..taken).map(|_| other.overlapped.try_add()));
+            view.read_many(&far_apart, ReadMode::Blocking).unwrap();
+            let waited = std::mem::take(&mut *file.waited.lock().unwrap());
+            let most = waited.iter().map(|read| read.1).max();
+            assert_eq!(most, Some(OVERLAPPED_READS_MAX - taken));
+        }
+    }
+
+    #[test]
+    fn a_scan_between_two_revisions_reads_no_other_record() {
+        for (first, last, reads) in [
+            (105, 105, vec![1_000]),
+            (105, 104, vec![]),
+            (590, 599, vec![10_000]),
+            (590, 602, vec![10_000, 3_000]),
+            (100, 399, vec![262_000, 38_000]),
+        ] {
+            let (view, file) = stored(|| 1_000);
+            let scan = view.scan_between(Rev::new(first, 0), Rev::new(last, 0), ReadMode::Blocking);
+            assert!(scan.map(|record| record.unwrap().rev.main).eq(first..=last));
+            assert_eq!(file.lens(), reads);
         }
     }
 

@@ -73,6 +73,21 @@ pub struct RecordInfo {
     pub place: Place,
 }
 
+impl RecordInfo {
+    /// The record, once its bytes are read.
+    #[inline]
+    #[must_use]
+    pub fn with_data(self, data: Bytes) -> Record {
+        Record {
+            rev: self.rev,
+            tombstone: self.tombstone,
+            data,
+            crc: self.crc,
+            place: self.place,
+        }
+    }
+}
+
 /// The file that holds the records of a segment.
 #[derive(Debug)]
 pub(crate) struct Stored {
@@ -292,34 +307,24 @@ impl Segment {
             self.reject_damaged(stored, at)?;
             self.check(at, &data)?;
         }
-        let RecordInfo {
-            rev,
-            tombstone,
-            crc,
-            place,
-            ..
-        } = self.info(segment, at);
-        Ok(Record {
-            rev,
-            tombstone,
-            data,
-            crc,
-            place,
-        })
+        Ok(self.info(segment, at).with_data(data))
     }
 
     /// The records from `at` on that have about `bytes` together, at least one; all if they are in
     /// memory.
     pub(crate) fn run_of(&self, at: usize, bytes: usize) -> Range<usize> {
-        if let Data::Memory(_) = &self.data {
-            return at..self.directory.len();
+        self.run_up_to(at, bytes, Rev::MAX)
+    }
+
+    /// The same without those behind revision `last`, which may leave none.
+    pub(crate) fn run_up_to(&self, at: usize, bytes: usize, last: Rev) -> Range<usize> {
+        let end = self.directory.upper_bound(last);
+        if self.is_in_memory() {
+            return at..end;
         }
         let limit = self.directory.span(at).start + bytes;
-        let mut end = at + 1;
-        while end < self.directory.len() && self.directory.span(end).end <= limit {
-            end += 1;
-        }
-        at..end
+        let beyond = (at + 1..end).find(|next| self.directory.span(*next).end > limit);
+        at..beyond.unwrap_or(end)
     }
 
     #[inline]

@@ -174,10 +174,7 @@ impl Store {
             hints: Hints::default(),
             pending: SegmentBuilder::default(),
             stored: sealed.len(),
-            list: View {
-                sealed: Arc::new(sealed),
-                tail: Arc::default(),
-            },
+            list: View::of_sealed(sealed),
             released,
             tail_bytes: 0,
             last,

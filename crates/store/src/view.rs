@@ -1,5 +1,6 @@
 //! The readers' side of the store: an immutable list of segments.
 
+use crate::overlap::Overlapped;
 use crate::segment::{Block, Place, Record, RecordInfo, Segment};
 use crate::{ReadError, ReadMode, RecordSet, Records, Rev};
 use bytes::Bytes;
@@ -36,6 +37,7 @@ impl Placed {
 pub struct View {
     pub(crate) sealed: Arc<Vec<Placed>>,
     pub(crate) tail: Arc<Vec<Placed>>,
+    pub(crate) overlapped: Overlapped,
 }
 
 /// A view that reads only what is in memory.
@@ -43,6 +45,14 @@ pub struct View {
 pub struct CachedView<'a>(pub &'a View);
 
 impl View {
+    pub(crate) fn of_sealed(sealed: Vec<Placed>) -> View {
+        View {
+            sealed: Arc::new(sealed),
+            tail: Arc::default(),
+            overlapped: Overlapped::default(),
+        }
+    }
+
     /// The number of the segment that would hold `rev`. The tail is numbered after the sealed
     /// segments.
     fn segment_of(&self, rev: Rev) -> Option<usize> {
@@ -143,6 +153,17 @@ impl View {
             block: None,
             read_bytes: READ_BYTES.0,
             mode: Some(mode),
+            last: Rev::MAX,
+        }
+    }
+
+    /// Like [`View::scan_with`], for the records from `first` to `last`. No others are read.
+    #[must_use]
+    pub fn scan_between(&self, first: Rev, last: Rev, mode: ReadMode) -> Scan<'_> {
+        Scan {
+            read_bytes: READ_BYTES.1,
+            last,
+            ..self.scan_with(first, mode)
         }
     }
 
@@ -255,6 +276,8 @@ pub struct Scan<'a> {
     read_bytes: usize,
     /// `None` for [`View::scan_once`].
     mode: Option<ReadMode>,
+    /// It ends behind this revision.
+    last: Rev,
 }
 
 /// The records that a scan has read ahead, with the number of their segment.
@@ -329,7 +352,10 @@ impl Iterator for Scan<'_> {
                     segment.record_of(self.number, at, block)
                 }
                 _ => {
-                    let run = segment.run_of(at, self.read_bytes);
+                    let run = segment.run_up_to(at, self.read_bytes, self.last);
+                    if run.is_empty() {
+                        return None;
+                    }
                     self.read_bytes = (self.read_bytes * 4).min(READ_BYTES.1);
                     let block = match self.mode {
                         Some(mode) => segment.block(run, mode),

@@ -84,32 +84,26 @@ impl Events {
         self.ends.clear();
     }
 
+    /// Makes room for so many more bytes and events.
+    pub(super) fn reserve(&mut self, bytes: usize, events: usize) {
+        self.bytes.reserve(bytes);
+        self.ends.reserve(events);
+    }
+
     /// Appends an event, with the previous key-value if there is one.
     pub(super) fn push(&mut self, event: &Event, prev_kv: Option<&[u8]>) {
-        let mod_revision = event.revision.0 as u64;
-        let kv_len = match event.is_delete {
-            true => event.record.len() + 1 + encoded_len_varint(mod_revision),
-            false => event.record.len(),
-        };
-        let kind_len = if event.is_delete {
-            EVENT_IS_DELETE.len()
-        } else {
-            0
-        };
-        let prev_len = prev_kv.map_or(0, |kv| field_len(kv.len()));
         let out = &mut self.bytes;
-        out.reserve(16 + kind_len + field_len(kv_len) + prev_len);
         out.push(EVENTS);
-        encode_varint((kind_len + field_len(kv_len) + prev_len) as u64, out);
+        encode_varint(event_len(event, prev_kv.map(<[u8]>::len)) as u64, out);
         if event.is_delete {
             out.extend_from_slice(&EVENT_IS_DELETE);
         }
         out.push(EVENT_KV);
-        encode_varint(kv_len as u64, out);
+        encode_varint(kv_len(event) as u64, out);
         out.extend_from_slice(&event.record);
         if event.is_delete {
             out.push(KV_MOD_REVISION);
-            encode_varint(mod_revision, out);
+            encode_varint(event.revision.0 as u64, out);
         }
         if let Some(kv) = prev_kv {
             out.push(EVENT_PREV_KV);
@@ -120,6 +114,24 @@ impl Events {
             offset: out.len(),
             revision: event.revision.0,
         });
+    }
+}
+
+/// The bytes that [`Events::push`] appends.
+pub(super) fn event_bytes(event: &Event, prev_kv_len: Option<usize>) -> usize {
+    field_len(event_len(event, prev_kv_len))
+}
+
+fn event_len(event: &Event, prev_kv_len: Option<usize>) -> usize {
+    let kind_len = usize::from(event.is_delete) * EVENT_IS_DELETE.len();
+    kind_len + field_len(kv_len(event)) + prev_kv_len.map_or(0, field_len)
+}
+
+/// The record of a delete lacks its revision.
+fn kv_len(event: &Event) -> usize {
+    match event.is_delete {
+        true => event.record.len() + 1 + encoded_len_varint(event.revision.0 as u64),
+        false => event.record.len(),
     }
 }
 

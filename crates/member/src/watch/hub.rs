@@ -236,6 +236,10 @@ pub(super) struct WatchSpec {
 }
 
 impl WatchSpec {
+    pub(super) fn wants(&self, event: &Event) -> bool {
+        self.interest.covers(&event.key) && self.filter.passes(event)
+    }
+
     /// Whether both get the same events, with the same content.
     pub(super) fn has_same_events(&self, other: &WatchSpec) -> bool {
         self.interest == other.interest
@@ -532,6 +536,7 @@ impl Hub {
                 source,
                 bytes: std::mem::take(&mut watcher.part_bytes),
                 tail: &mut watcher.tail,
+                routed_before: self.routed,
             };
             let watches = self.sessions.get(watcher.session).watches;
             if !watcher

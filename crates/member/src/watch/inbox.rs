@@ -3,6 +3,7 @@
 //! In a backlog, the changes of a watch are added to its last item. So a slow client gets fewer
 //! responses, and its watches fall behind together. In a full inbox, those that are routed to first
 //! would keep their places while the others wait for seconds.
+//! Those of one publication are also added without a backlog, if they overtake no other item.
 
 use super::places::{Changes, Places};
 use super::source::Source;
@@ -60,6 +61,8 @@ impl Item {
 pub(super) struct Tail {
     /// The position of their item.
     position: u64,
+    /// The revision at which it begins.
+    revision: i64,
     /// The size of their records.
     bytes: usize,
 }
@@ -73,6 +76,8 @@ pub(super) struct Routed<'a> {
     /// The size of their records.
     pub(super) bytes: usize,
     pub(super) tail: &'a mut Option<Tail>,
+    /// The last revision of the publication before.
+    pub(super) routed_before: i64,
 }
 
 #[derive(Debug, Default)]
@@ -117,6 +122,10 @@ impl Contents {
     /// Adds changes to the last item of their watch. `None` if they need one of their own.
     fn grow(&mut self, next: &mut Routed<'_>) -> Option<()> {
         let tail = next.tail.as_mut()?;
+        let follows = tail.position + 1 == self.end() && tail.revision > next.routed_before;
+        if !follows && self.changes < limits::WATCH_BACKLOG_CHANGES_MIN {
+            return None;
+        }
         let Item::Changes { places: oldest, .. } = self.items.front()? else {
             return None;
         };
@@ -168,8 +177,7 @@ impl Inbox {
         wakes: &mut Vec<Waker>,
     ) -> bool {
         let mut contents = self.0.lock();
-        let is_backlog = contents.changes >= limits::WATCH_BACKLOG_CHANGES_MIN;
-        if is_backlog && contents.grow(&mut routed).is_some() {
+        if contents.grow(&mut routed).is_some() {
             return true;
         }
         if contents.changes >= limits::WATCH_CHANGES_WAITING_MAX + 2 * watches {
@@ -177,6 +185,7 @@ impl Inbox {
         }
         *routed.tail = Some(Tail {
             position: contents.end(),
+            revision: routed.changes.revisions().0,
             bytes: routed.bytes,
         });
         let item = Item::Changes {

@@ -1,12 +1,13 @@
 //! Reads the history for a lagging watch.
 
 use super::encode::Events;
+use super::fill::fill;
 use super::hub::WatchSpec;
 use super::steps::{Step, Steps};
 use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Revision, limits};
-use tenet_mvcc::{Event, MvccError, View};
+use tenet_mvcc::{Event, View};
 use tenet_store::{ReadError, ReadMode};
 
 /// The result of one step.
@@ -39,100 +40,81 @@ pub(super) fn read(
     }
     let from = Revision(cursor);
     let newest = view.revision().0;
-    let mut taking = Taking {
-        spec,
-        view,
-        mode,
-        events: Events::default(),
-        revision: 0,
-        revisions: 0,
-        visited: 0,
-    };
+    let mut events = Events::default();
     // If few keys match in a long history, their changes are found through the index.
     let budget = usize::try_from((newest - cursor) / 4).unwrap_or(0);
     let budget = budget.min(limits::WATCH_STEP_CHANGES);
     let found = match view.history(&spec.interest, from, budget) {
-        Some(history) => taking.take(view.events_of(&history, mode))?,
-        None => taking.take(view.events(from, mode))?,
+        Some(history) => take(
+            view.events_of(&history, mode),
+            spec,
+            (view, mode),
+            &mut events,
+        )?,
+        None => take(view.events(from, mode), spec, (view, mode), &mut events)?,
     };
     let step = Arc::new(Step {
         spec: spec.clone(),
         revisions: cursor..found.unwrap_or(newest + 1),
         compact_revision: view.compact_revision(),
-        events: Arc::new(taking.events),
+        events: Arc::new(events),
     });
     steps.keep(&step);
     Ok(CatchUp::Step(step))
 }
 
-struct Taking<'a> {
-    spec: &'a WatchSpec,
-    view: &'a View,
-    mode: ReadMode,
-    events: Events,
-    /// The current revision.
+/// Takes the wanted events until a limit is reached. Returns the first revision after that.
+fn take(
+    mut found: impl Iterator<Item = Result<Event, ReadError>>,
+    spec: &WatchSpec,
+    (view, mode): (&View, ReadMode),
+    out: &mut Events,
+) -> Result<Option<i64>, ReadError> {
+    let mut walk = Walk::default();
+    let wanted = std::iter::from_fn(|| walk.next_wanted(&mut found, spec, view).transpose());
+    let cut_after = fill(wanted, spec.prev_kv, (view, mode), out)?;
+    Ok(cut_after.map(|last| last + 1).or(walk.stopped_at))
+}
+
+/// How far a step has come in the history.
+#[derive(Debug, Default)]
+struct Walk {
+    /// The revision of the last change, and that of the last wanted one.
     revision: i64,
-    /// Number of revisions with events that were taken.
+    wanted_revision: i64,
+    /// Number of revisions with wanted changes.
     revisions: usize,
     /// Number of changes that were visited.
     visited: usize,
+    /// The first revision beyond the limits.
+    stopped_at: Option<i64>,
 }
 
-impl Taking<'_> {
-    /// Takes the wanted events until a limit is reached. Returns the first revision after that.
-    fn take(
+impl Walk {
+    fn next_wanted(
         &mut self,
         found: impl Iterator<Item = Result<Event, ReadError>>,
-    ) -> Result<Option<i64>, ReadError> {
-        let mut taken_of = 0;
+        spec: &WatchSpec,
+        view: &View,
+    ) -> Result<Option<Event>, ReadError> {
         for event in found {
             let event = event?;
-            if event.revision.0 != self.revision {
-                let full = self.revisions >= limits::WATCH_RESPONSE_REVISIONS_MAX
-                    || self.events.bytes() >= limits::WATCH_RESPONSE_BYTES
-                    || self.visited >= limits::WATCH_STEP_CHANGES;
-                if full {
-                    return Ok(Some(event.revision.0));
-                }
-                self.revision = event.revision.0;
+            let is_full = self.revisions >= limits::WATCH_RESPONSE_REVISIONS_MAX
+                || self.visited >= limits::WATCH_STEP_CHANGES;
+            if is_full && event.revision.0 != self.revision {
+                self.stopped_at = Some(event.revision.0);
+                break;
             }
-            self.visited += 1;
-            if planted(Incident::DeletionsLeftOut)
+            (self.revision, self.visited) = (event.revision.0, self.visited + 1);
+            let is_left_out = planted(Incident::DeletionsLeftOut)
                 && event.is_delete
-                && self.view.compact_revision() == Some(event.revision)
-            {
-                continue;
-            }
-            if self.spec.interest.covers(&event.key) && self.spec.filter.passes(&event) {
-                push(self.spec, &event, self.view, self.mode, &mut self.events)?;
-                self.revisions += usize::from(taken_of != event.revision.0);
-                taken_of = event.revision.0;
+                && view.compact_revision() == Some(event.revision);
+            if spec.wants(&event) && !is_left_out {
+                self.revisions += usize::from(self.wanted_revision != self.revision);
+                self.wanted_revision = self.revision;
+                return Ok(Some(event));
             }
         }
         Ok(None)
     }
-}
-
-/// Appends one event, with the previous key-value if that is wanted and not compacted.
-///
-/// # Errors
-/// If the previous value is damaged, or has to be waited for and `mode` does not allow it.
-pub(super) fn push(
-    spec: &WatchSpec,
-    event: &Event,
-    view: &View,
-    mode: ReadMode,
-    events: &mut Events,
-) -> Result<(), ReadError> {
-    let prev = if spec.prev_kv && !event.is_create {
-        match view.before(&event.key, event.revision, mode) {
-            Ok(prev) => prev,
-            Err(MvccError::Read(error)) => return Err(*error),
-            Err(MvccError::Compacted | MvccError::FutureRevision) => None,
-        }
-    } else {
-        None
-    };
-    events.push(event, prev.as_deref());
-    Ok(())
 }

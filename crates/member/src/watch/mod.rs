@@ -20,6 +20,7 @@
 //! hub is taken before that of an inbox. Wakers are never called under a lock.
 
 mod encode;
+mod fill;
 mod hub;
 mod inbox;
 mod lag;

@@ -3,6 +3,7 @@
 //! Invariant: places ascend, and no two have a revision in common. Nothing here knows of events.
 
 use tenet_base::limits;
+use tenet_store::Rev;
 
 /// A place in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +24,18 @@ impl Changes {
         match self {
             Changes::Part { revision, .. } => (revision, revision),
             Changes::Run { first, last } => (first, last),
+        }
+    }
+
+    /// The first and the last change.
+    pub(super) fn bounds(self) -> [Rev; 2] {
+        match self {
+            Changes::Part {
+                revision,
+                first,
+                last,
+            } => [first, last].map(|sub| Rev::new(revision, sub)),
+            Changes::Run { first, last } => [first, last].map(|main| Rev::new(main, 0)),
         }
     }
 
@@ -53,7 +66,7 @@ impl Changes {
     }
 }
 
-/// One place, or several in a backlog.
+/// The places of one response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Places {
     first: Changes,

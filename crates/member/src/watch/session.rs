@@ -1,6 +1,7 @@
 //! One watch stream of a client: handles its requests and encodes its responses.
 
 use super::encode::{self, Events, Suffix};
+use super::fill::fill;
 use super::hub::{Filter, Hub, Shared, WatchSpec, Watcher};
 use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
@@ -15,8 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
-use tenet_base::{Revision, limits};
-use tenet_mvcc::{Interest, View};
+use tenet_base::limits;
+use tenet_mvcc::Interest;
 use tenet_proto::etcdserverpb::watch_create_request::FilterType;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
@@ -108,14 +109,13 @@ impl Memo {
             *events = Arc::default();
         }
         let own = Arc::get_mut(events).expect("not shared");
-        let (view, mut sent) = (source.view(), last);
-        for changes in places.iter() {
-            sent = read(changes, spec, (&view, mode), own)?;
-            if own.bytes() >= limits::WATCH_RESPONSE_BYTES {
-                break;
-            }
-        }
-        if sent == last && places.iter().all(Changes::are_all_wanted) {
+        let (view, are_all_wanted) = (source.view(), places.iter().all(Changes::are_all_wanted));
+        let bounds = places.iter().map(Changes::bounds);
+        let all = bounds.flat_map(|[first, last]| view.events_between(first, last, mode));
+        let wanted =
+            all.filter(|read| are_all_wanted || read.iter().all(|event| spec.wants(event)));
+        let sent = fill(wanted, spec.prev_kv, (&view, mode), own)?.unwrap_or(last);
+        if sent == last && are_all_wanted {
             self.of = Some((places.clone(), spec.prev_kv));
         }
         Ok((events, sent))
@@ -588,41 +588,6 @@ impl Budget {
         }
         self.seen = out.len();
         self.left > 0
-    }
-}
-
-/// Appends the events that a watch wants. Returns the last revision that was read: previous values
-/// can make a run too long for one response.
-fn read(
-    changes: Changes,
-    spec: &WatchSpec,
-    (view, mode): (&View, ReadMode),
-    events: &mut Events,
-) -> Result<i64, ReadError> {
-    match changes {
-        Changes::Part {
-            revision,
-            first,
-            last,
-        } => {
-            for event in view.changes(Revision(revision), first, last, mode) {
-                let event = event?;
-                if spec.interest.covers(&event.key) && spec.filter.passes(&event) {
-                    lag::push(spec, &event, view, mode, events)?;
-                }
-            }
-            Ok(revision)
-        }
-        Changes::Run { first, last } => {
-            for event in view.events(Revision(first), mode) {
-                let event = event?;
-                lag::push(spec, &event, view, mode, events)?;
-                if event.revision.0 == last || events.bytes() >= limits::WATCH_RESPONSE_BYTES {
-                    return Ok(event.revision.0);
-                }
-            }
-            Ok(last)
-        }
     }
 }
 

@@ -4,6 +4,8 @@
 mod backlog;
 #[path = "crowd_tests.rs"]
 mod crowd;
+#[path = "fill_tests.rs"]
+mod fill;
 
 use super::{Pulled, WatchHub, WatchOptions, WatchSession};
 use crate::auth_info::AuthInfo;
@@ -645,7 +647,12 @@ fn revisions_come_together_but_do_not_overtake_those_of_another_watch() {
     world.put_each(&["a", "a", "a", "b", "a", "c", "a"], 1);
     world.publish();
     assert_eq!(world.hub.counts().waiting, 6);
-    assert_eq!(shapes(&mut session), [(4, 3), (5, 1), (6, 1), (8, 1)]);
+    assert_eq!(shapes(&mut session), [(4, 3), (5, 1), (8, 2)]);
+    for _ in 0..2 {
+        world.put_each(&["a", "c", "a"], 1);
+        world.publish();
+    }
+    assert_eq!(shapes(&mut session), [(11, 2), (14, 2)]);
 }
 
 #[test]

@@ -327,6 +327,17 @@ impl Tree {
         is_first.then(|| leaf.find(0, wanted, visible)).flatten()
     }
 
+    /// Like [`Tree::find`]. `guess` saves a search if it is right, and the entry is in the leaf of the head.
+    pub(crate) fn find_by(&self, key: &[u8], at: i64, guess: Option<Path>) -> Option<Entry> {
+        let wanted = Rev::new(at, u32::MAX);
+        self.confirm(key, guess)
+            .and_then(|head| {
+                head.leaf
+                    .find_at(head.place, wanted, wanted.min(self.newest))
+            })
+            .or_else(|| self.find(key, at))
+    }
+
     /// The newest entry of `key`, if the key is alive.
     pub(crate) fn head(&self, key: &[u8]) -> Option<Entry> {
         self.find(key, i64::MAX).filter(|entry| !entry.tombstone)

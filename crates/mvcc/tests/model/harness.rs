@@ -361,6 +361,7 @@ impl Pinned {
         let wanted = self.twin.changes(from);
         let found: Vec<Event> = read(self.view.events(Revision(from), ReadMode::Blocking));
         assert_eq!(found.len(), wanted.len(), "changes since {from}");
+        self.compare_previous(&found);
         for (event, (main, key, kv)) in found.iter().zip(&wanted) {
             assert_eq!((event.revision.0, &event.key[..]), (*main, &key[..]));
             assert_eq!(event.is_delete, kv.is_none());
@@ -396,6 +397,22 @@ impl Pinned {
                 found
             );
         }
+    }
+
+    /// Previous values that are read together are those of single reads.
+    fn compare_previous(&self, events: &[Event]) {
+        let (view, mode) = (&self.view, ReadMode::Blocking);
+        let records = view.previous_records(events);
+        let revs = records.iter().flatten().map(|record| record.rev);
+        let mut values = view.read_records(revs.collect(), mode).expect("readable");
+        let together = records
+            .iter()
+            .map(|record| record.and_then(|_| values.next()));
+        let single = events.iter().map(|event| {
+            let before = view.before(&event.key, event.revision, mode);
+            before.ok().flatten().filter(|_| !event.is_create)
+        });
+        assert_eq!(Vec::from_iter(together), Vec::from_iter(single));
     }
 
     pub(crate) fn compare_numbers(&self) {

@@ -146,10 +146,7 @@ fn stored(lens: Range<u64>) -> (View, Vec<Rev>, Arc<AtomicUsize>) {
         let stored = Stored::new(FilePath::new("once"), Arc::new(file));
         Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
     };
-    let view = View {
-        sealed: Arc::new(revs.chunks(140).map(segment).collect()),
-        tail: Arc::default(),
-    };
+    let view = View::of_sealed(revs.chunks(140).map(segment).collect());
     (view, revs, read_bytes)
 }
 
