@@ -399,11 +399,23 @@ pub const COLD_READS_MAX: usize = 16;
 pub const OVERLAPPED_READS_MAX: usize = 16;
 /// Files that wait to be closed in the background; further ones are closed at once.
 pub const FILES_CLOSING_MAX: usize = 1_024;
-/// Bytes of records that the store collects for one segment.
+/// Bytes of records that the store collects in one buffer.
 pub const STORE_SEGMENT_BYTES: usize = 1024 * 1024;
+/// Such buffers that are kept to be used again,
+pub const STORE_BUFFERS_KEPT_MAX: usize = 192;
+/// and for how long while they are free.
+pub const STORE_BUFFER_KEPT_MS: u64 = 3_000;
 /// Bytes of applied entries that are only in memory before they are flushed to files, or twice the
 /// bytes of the small tables, if that is more.
 pub const STORE_FLUSH_BYTES: u64 = 8 * 1024 * 1024;
+/// Bytes of entries that are not flushed, from which on puts and transactions wait for the store:
+pub const STORE_LAG_BYTES: u64 = 128 * 1024 * 1024;
+/// at most a millisecond for so many of their bytes, so that short ones do not starve,
+pub const STORE_LAG_WAIT_BYTES_PER_MS: u64 = 10;
+/// and at most so long.
+pub const STORE_LAG_WAIT_MS_MAX: u64 = 3_000;
+/// Such bytes from which on the log waits too, for as long as it takes.
+pub const STORE_LAG_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Bytes that the store reads and writes per second to rewrite files under load, when little can be
 /// gained.
 pub const STORE_REWRITE_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;

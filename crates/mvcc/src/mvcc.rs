@@ -270,6 +270,11 @@ impl Mvcc {
         self.store.scrubbed(found)
     }
 
+    /// Frees unused memory: see [`Store::expire_buffers`].
+    pub fn expire_buffers(&mut self, now_ms: u64) {
+        self.store.expire_buffers(now_ms);
+    }
+
     /// Sets whether a client waits for space: see [`Store::set_hurry`].
     pub fn set_hurry(&mut self, hurry: bool) {
         self.store.set_hurry(hurry);

@@ -142,6 +142,11 @@ impl State {
         self.mvcc.scrubbed(found)
     }
 
+    /// Frees the memory that writes have not needed for a while.
+    pub fn expire_buffers(&mut self, now_ms: u64) {
+        self.mvcc.expire_buffers(now_ms);
+    }
+
     /// Sets whether a client is waiting for space to be freed.
     pub fn set_hurry(&mut self, hurry: bool) {
         self.mvcc.set_hurry(hurry);

@@ -3,12 +3,12 @@
 use crate::directory::{Directory, DirectoryBuilder, SLOT_BYTES};
 use crate::file;
 use crate::{ReadError, ReadMode, Rev};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tenet_base::cache_lines::prefetch_spare;
+use tenet_base::cache_lines::prefetch;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, FilePath, FileReader, Scratch};
 use tenet_base::limits::STORE_DAMAGES_PER_FILE_MAX;
@@ -430,18 +430,18 @@ impl Block {
     }
 }
 
-/// Builds a segment in memory.
+/// Builds segments in memory, one behind the other in a buffer that they share.
 #[derive(Debug, Default)]
 pub(crate) struct SegmentBuilder {
     directory: DirectoryBuilder,
-    data: Vec<u8>,
+    data: BytesMut,
 }
 
 impl SegmentBuilder {
     pub(crate) fn with_capacity(records: usize, data_bytes: usize) -> Self {
         SegmentBuilder {
             directory: DirectoryBuilder::with_capacity(records),
-            data: Vec::with_capacity(data_bytes),
+            data: BytesMut::with_capacity(data_bytes),
         }
     }
 
@@ -458,18 +458,30 @@ impl SegmentBuilder {
         self.data.len()
     }
 
+    /// Whether the buffer has space for so many more bytes.
+    pub(crate) fn has_room(&self, bytes: usize) -> bool {
+        self.data.capacity() - self.data.len() >= bytes
+    }
+
+    /// Gives an empty builder another buffer.
+    pub(crate) fn set_buffer(&mut self, buffer: BytesMut) {
+        assert!(self.is_empty(), "a new buffer would lose records");
+        self.data = buffer;
+    }
+
     /// Whether a record at `main` is within the span that a segment can address.
     pub(crate) fn reaches(&self, main: i64) -> bool {
         self.directory.reaches(main)
     }
 
     /// Adds a record whose bytes `encode` appends.
-    pub(crate) fn push(&mut self, rev: Rev, tombstone: bool, encode: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn push(&mut self, rev: Rev, tombstone: bool, encode: impl FnOnce(&mut BytesMut)) {
         let start = self.data.len();
         encode(&mut self.data);
         let (crc, len) = (crc::crc32c(&self.data[start..]), self.data.len() - start);
         // The next record is probably as long.
-        prefetch_spare(&mut self.data, len);
+        let spare = self.data.spare_capacity_mut();
+        prefetch(&spare[..len.min(spare.len())]);
         self.directory.push(rev, tombstone, self.data.len(), crc);
     }
 
@@ -488,22 +500,11 @@ impl SegmentBuilder {
         Some(&self.data[self.directory.span(at)])
     }
 
-    /// Returns a segment in exactly the memory that it needs, and starts a new one with the same
-    /// buffers.
+    /// Returns the segment, and starts the next.
     pub(crate) fn cut(&mut self) -> Option<Segment> {
-        let segment = Segment {
-            directory: self.directory.cut()?,
-            data: Data::Memory(Bytes::copy_from_slice(&self.data)),
-        };
-        self.data.clear();
-        Some(segment)
-    }
-
-    /// Turns the builder into a segment without copying the bytes.
-    pub(crate) fn finish(mut self) -> Option<Segment> {
         Some(Segment {
             directory: self.directory.cut()?,
-            data: Data::Memory(Bytes::from(self.data.into_boxed_slice())),
+            data: Data::Memory(self.data.split().freeze()),
         })
     }
 }
@@ -517,7 +518,7 @@ mod tests {
     fn a_record_with_a_flipped_bit_is_not_passed_on() {
         let mut builder = SegmentBuilder::default();
         builder.push(Rev::new(2, 0), false, |data| data.extend_from_slice(b"2.0"));
-        let segment = builder.finish().expect("a record");
+        let segment = builder.cut().expect("a record");
         let block = segment.block(0..1, ReadMode::Cached).expect("in memory");
         let mut record = segment.record_of(0, 0, &block).expect("in memory");
         record.data = Bytes::from_static(b"3.0");
@@ -527,7 +528,7 @@ mod tests {
     #[test]
     fn a_cut_leaves_the_builder_empty() {
         let mut builder = SegmentBuilder::default();
-        builder.push(Rev::new(5, 0), false, |data| data.push(1));
+        builder.push(Rev::new(5, 0), false, |data| data.extend([1]));
         assert_eq!(builder.get(Rev::new(5, 0)), Some(&[1][..]));
         assert_eq!(builder.cut().expect("one record").directory().len(), 1);
         assert!(builder.is_empty() && builder.cut().is_none());

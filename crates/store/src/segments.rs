@@ -1,7 +1,7 @@
 //! The writer's side of the store.
 //!
 //! A batch of appends becomes one small immutable segment. Eight small neighbours of one level are merged
-//! into one of the next, and once [`STORE_SEGMENT_BYTES`] are collected they are sealed. A flush
+//! into one of the next, and once their shared buffer is full they are sealed. A flush
 //! writes the sealed segments that are in memory into files, from which they are read from then
 //! on. So the list of sealed segments begins with files and ends with segments that are only in
 //! memory. A view is two lists: the sealed segments, which change rarely, and the short tail after
@@ -19,6 +19,7 @@ mod unindexed;
 
 pub use unindexed::Unindexed;
 
+use crate::buffers::Buffers;
 use crate::directory::DATA_BYTES_MAX;
 use crate::file::{FileId, FileKind};
 use crate::hints::Hints;
@@ -29,13 +30,12 @@ use crate::scrub::{Part, Pass, ScrubStep, Scrubbed};
 use crate::segment::{Segment, SegmentBuilder};
 use crate::view::{Placed, View};
 use crate::{ReadError, Records, Rev, StoreSize};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use garbage::HURRY_SHARE;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use tenet_base::disk::FilePath;
-use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::{ClusterId, MemberId};
 
 /// The number of neighbouring segments of one level that are merged.
@@ -91,12 +91,12 @@ pub struct Store {
     manifest: Manifest,
     hints: Hints,
     pending: SegmentBuilder,
+    buffers: Buffers,
     /// All records that are not pending. The first `stored` sealed segments are files.
     list: View,
     stored: usize,
     /// One entry per sealed segment.
     released: Vec<Released>,
-    tail_bytes: usize,
     last: Option<Rev>,
     /// Total size of `list`.
     bytes: u64,
@@ -173,10 +173,10 @@ impl Store {
             manifest,
             hints: Hints::default(),
             pending: SegmentBuilder::default(),
+            buffers: Buffers::default(),
             stored: sealed.len(),
             list: View::of_sealed(sealed),
             released,
-            tail_bytes: 0,
             last,
             bytes,
             released_bytes: 0,
@@ -204,18 +204,43 @@ impl Store {
     /// If `rev` is not above that of the last record: recovery, hashes and watchers rely on the
     /// order.
     pub fn append(&mut self, rev: Rev, tombstone: bool, encode: impl FnOnce(&mut Vec<u8>)) {
+        let mut record = Vec::new();
+        encode(&mut record);
+        self.append_in_place(rev, tombstone, record.len(), |out| {
+            out.extend_from_slice(&record)
+        });
+    }
+
+    /// Like [`Store::append`] for a record of up to `bytes_max`, without a copy.
+    ///
+    /// # Panics
+    /// Like [`Store::append`].
+    pub fn append_in_place(
+        &mut self,
+        rev: Rev,
+        tombstone: bool,
+        bytes_max: usize,
+        encode: impl FnOnce(&mut BytesMut),
+    ) {
         if let Some(last) = self.last {
             assert!(
                 rev > last,
                 "record {rev} appended after {last}: revisions must only grow"
             );
         }
-        if self.pending.data_bytes() >= STORE_SEGMENT_BYTES || !self.pending.reaches(rev.main) {
+        if !self.pending.has_room(bytes_max) || !self.pending.reaches(rev.main) {
             self.end_batch();
+            self.seal_tail();
+            self.pending.set_buffer(self.buffers.take(bytes_max));
         }
         self.last = Some(rev);
         self.appended_since_index += 1;
         self.pending.push(rev, tombstone, encode);
+    }
+
+    /// Frees the memory that appends have not needed for a while. To be called a few times a second.
+    pub fn expire_buffers(&mut self, now_ms: u64) {
+        self.buffers.expire(now_ms);
     }
 
     /// Ends the current batch of appends and returns a view that includes it.
@@ -639,13 +664,8 @@ impl Store {
             return;
         };
         self.bytes += segment.bytes();
-        self.tail_bytes += segment.directory().data_bytes();
         Arc::make_mut(&mut self.list.tail).push(Placed::new(segment, 0));
-        if self.tail_bytes >= STORE_SEGMENT_BYTES {
-            self.seal_tail();
-        } else {
-            self.merge_tail();
-        }
+        self.merge_tail();
     }
 
     /// Merges the newest segments while there are enough of one level.
@@ -677,7 +697,6 @@ impl Store {
             Arc::make_mut(&mut self.list.sealed).push(placed);
             self.released.push(Released::default());
         }
-        self.tail_bytes = 0;
     }
 }
 
@@ -726,5 +745,5 @@ fn merge(group: &[Placed]) -> Segment {
     for Placed { segment, .. } in group {
         builder.extend(segment);
     }
-    builder.finish().expect("segments have records")
+    builder.cut().expect("segments have records")
 }

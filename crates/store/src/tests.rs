@@ -356,7 +356,7 @@ fn drafted(room_bytes: usize) -> (Store, Model, MemoryDisk) {
     let (mut store, mut model) = (new_store(), Model::new());
     let (drafts, mut disk) = (MemoryDrafts::default(), MemoryDisk::default());
     let mut scratch = drafts.scratch(room_bytes);
-    for main in 2..100 {
+    for main in 2..92 {
         let rev = Rev::new(main, 0);
         let data = vec![main as u8; STORE_SEGMENT_BYTES / 14];
         store.append(rev, false, |out| out.extend_from_slice(&data));
@@ -585,6 +585,23 @@ fn a_large_batch_is_not_copied_again_and_the_tail_has_a_bound() {
         }
         assert!(views.iter().all(|view| view.tail.len() <= 64));
         assert_eq!(address(&views[0]) == address(&store.view()), is_kept);
+    }
+}
+
+#[test]
+fn a_record_is_read_where_it_was_encoded() {
+    let mut store = new_store();
+    for (bytes, main) in [40_000, 600_000, 600_000, 2 * STORE_SEGMENT_BYTES, 1]
+        .into_iter()
+        .zip(2..)
+    {
+        let (rev, mut address) = (Rev::new(main, 0), 0);
+        store.append_in_place(rev, false, bytes, |out| {
+            address = out.as_ptr().addr();
+            out.resize(bytes, 7);
+        });
+        let read = store.view().get(rev).unwrap().expect("there");
+        assert_eq!(read.as_ptr().addr(), address);
     }
 }
 

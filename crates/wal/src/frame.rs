@@ -185,6 +185,17 @@ impl Encoder {
         }
     }
 
+    /// Like [`Encoder::new`], in the memory of `used` if that is large enough and no longer shared.
+    pub(crate) fn reusing(crc: u32, capacity: usize, used: Bytes) -> Encoder {
+        match used.try_into_mut() {
+            Ok(mut buffer) if buffer.capacity() >= capacity => {
+                buffer.clear();
+                Encoder { buffer, crc }
+            }
+            _ => Encoder::new(crc, capacity.next_power_of_two()),
+        }
+    }
+
     /// Appends a record whose data is the concatenation of `parts`.
     pub(crate) fn record(&mut self, kind: Kind, parts: &[&[u8]]) {
         let data_len: usize = parts.iter().map(|part| part.len()).sum();
@@ -267,6 +278,21 @@ pub(crate) fn read_varint(bytes: &[u8], at: &mut usize) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_buffer_is_used_again_only_when_its_write_has_ended() {
+        let encoded = |data: &[u8], used: Bytes| {
+            let mut encoder = Encoder::reusing(7, 32 + data.len(), used);
+            encoder.record(Kind::Metadata, &[data]);
+            encoder.finish()
+        };
+        let first = encoded(&[1; 5_000], Bytes::new());
+        let (address, second) = (first.as_ptr(), encoded(b"next", first.clone()));
+        assert_ne!(second.as_ptr(), address);
+        let third = encoded(b"next", first);
+        assert_eq!((third.as_ptr(), &third), (address, &second));
+        assert_eq!(encoded(&[1; 5_000], third).as_ptr(), address);
+    }
 
     #[test]
     fn length_fields_carry_the_padding() {

@@ -23,6 +23,7 @@ use crate::payload::{
     entry_head_len,
 };
 use crate::read_back::Span;
+use bytes::Bytes;
 use std::collections::VecDeque;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::disk::{DiskOp, FilePath};
@@ -99,6 +100,8 @@ pub struct WalWriter {
     /// The name for the next prepared segment, by its position in [`PREPARED_NAMES`].
     prepare_next: usize,
     appended_bytes: u64,
+    /// The bytes of the last write. Their memory is used again, which saves page faults.
+    written: Bytes,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -246,6 +249,7 @@ impl WalWriter {
             prepared: None,
             prepare_next: 0,
             appended_bytes: 0,
+            written: Bytes::new(),
         }
     }
 
@@ -279,7 +283,7 @@ impl WalWriter {
         }
         let bytes = batch_bytes(entries);
         self.make_room(bytes, ops);
-        let mut encoder = Encoder::new(self.crc, bytes as usize);
+        let mut encoder = self.encoder(bytes);
         for (at, entry) in entries.iter().enumerate() {
             // Another thread has written it.
             if let Some(next) = entries.get(at + 1) {
@@ -340,7 +344,7 @@ impl WalWriter {
             commit: state.commit.max(index),
             ..state
         };
-        let mut encoder = Encoder::new(self.crc, position_bytes(position) as usize);
+        let mut encoder = self.encoder(position_bytes(position));
         encoder.record(Kind::Position, &[&encode_position(position)]);
         self.finish_batch(state, encoder, ops);
     }
@@ -349,7 +353,7 @@ impl WalWriter {
     /// depends on it, so it does not start a new segment.
     pub fn flush(&mut self, ops: &mut Vec<DiskOp>) {
         if self.state_behind && !self.needs_next(STATE_BYTES_MAX) {
-            let encoder = Encoder::new(self.crc, STATE_BYTES_MAX as usize);
+            let encoder = self.encoder(STATE_BYTES_MAX);
             self.finish_batch(self.state, encoder, ops);
         }
     }
@@ -610,16 +614,20 @@ impl WalWriter {
         self.start_next(next, ops);
     }
 
+    fn encoder(&mut self, bytes: u64) -> Encoder {
+        Encoder::reusing(self.crc, bytes as usize, std::mem::take(&mut self.written))
+    }
+
     fn write(&mut self, path: FilePath, encoder: Encoder, ops: &mut Vec<DiskOp>) {
         let (offset, len) = (self.offset, encoder.len());
         self.crc = encoder.crc();
         self.offset += len;
         self.appended_bytes += len;
-        ops.push(DiskOp::Write {
-            path,
-            offset,
-            data: encoder.finish(),
-        });
+        let data = encoder.finish();
+        if data.len() <= limits::WAL_KEPT_BUFFER_BYTES_MAX {
+            self.written = data.clone();
+        }
+        ops.push(DiskOp::Write { path, offset, data });
     }
 
     /// Closes the segment at its real length and starts the next one, which gets its name only when
@@ -640,7 +648,7 @@ impl WalWriter {
         } = next;
         // The head of the new segment includes the hard state.
         self.state_behind = false;
-        let mut encoder = Encoder::new(self.crc, 3 * SMALL_FRAME_BYTES as usize);
+        let mut encoder = self.encoder(3 * SMALL_FRAME_BYTES);
         encoder.record(Kind::Crc, &[]);
         encoder.record(Kind::Metadata, &[encode_metadata(self.metadata).as_slice()]);
         encoder.record(Kind::State, &[encode_state(&self.state).as_slice()]);

@@ -242,6 +242,7 @@ impl<W: Waiter> Applier<W> {
     }
 
     fn time(&mut self, now_ms: u64, out: &mut ApplyOutputs<W>) {
+        self.state.expire_buffers(now_ms);
         self.watches.tick(now_ms);
         self.tokens.tick(now_ms);
         for late in self.awaited.expire(now_ms) {
