@@ -94,7 +94,9 @@ impl Import {
             .set_judged(parts.key, guess, judge)
             .map_err(wrong)?;
         self.store
-            .append(rev, tombstone, |out| out.extend_from_slice(value));
+            .append_in_place(rev, tombstone, value.len(), |out| {
+                out.extend_from_slice(value)
+            });
         if let Some(scratch) = &mut self.scratch
             && self.store.spill(scratch.as_mut()).is_err()
         {

@@ -4,8 +4,9 @@
 //! order, default values omitted, integers in their shortest form. The record of a tombstone has
 //! only a key.
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use tenet_proto::mvccpb::KeyValue;
+use tenet_proto::prost::encoding::encode_varint;
 use tenet_store::{Rev, varint};
 
 const KEY: u8 = (1 << 3) | 2;
@@ -24,9 +25,16 @@ pub(crate) struct Numbers {
     pub(crate) lease: i64,
 }
 
+/// A tag, and a number or a length.
+const HEAD_BYTES_MAX: usize = 1 + varint::LEN_MAX;
+
+/// The most bytes that [`encode`] appends.
+pub(crate) fn bytes_max(key: &[u8], value: &[u8]) -> usize {
+    key.len() + value.len() + 6 * HEAD_BYTES_MAX
+}
+
 /// Appends a record.
-pub(crate) fn encode(out: &mut Vec<u8>, key: &[u8], value: &[u8], numbers: &Numbers) {
-    out.reserve(key.len() + value.len() + 2 * (1 + varint::LEN_MAX) + 4 * (1 + varint::LEN_MAX));
+pub(crate) fn encode(out: &mut impl BufMut, key: &[u8], value: &[u8], numbers: &Numbers) {
     bytes_field(out, KEY, key);
     number_field(out, CREATE, numbers.create);
     number_field(out, MOD, numbers.modified);
@@ -35,18 +43,19 @@ pub(crate) fn encode(out: &mut Vec<u8>, key: &[u8], value: &[u8], numbers: &Numb
     number_field(out, LEASE, numbers.lease);
 }
 
-fn bytes_field(out: &mut Vec<u8>, tag: u8, bytes: &[u8]) {
+#[inline(always)]
+fn bytes_field(out: &mut impl BufMut, tag: u8, bytes: &[u8]) {
     if !bytes.is_empty() {
-        out.push(tag);
-        varint::put(out, bytes.len() as u64);
-        out.extend_from_slice(bytes);
+        number_field(out, tag, bytes.len() as i64);
+        out.put_slice(bytes);
     }
 }
 
-fn number_field(out: &mut Vec<u8>, tag: u8, number: i64) {
+#[inline(always)]
+fn number_field(out: &mut impl BufMut, tag: u8, number: i64) {
     if number != 0 {
-        out.push(tag);
-        varint::put(out, number as u64);
+        out.put_u8(tag);
+        encode_varint(number as u64, out);
     }
 }
 

@@ -4,13 +4,15 @@ use crate::index::{Change, KeyRange, PREFETCH_KEYS_MAX, Path};
 use crate::range::Reader;
 use crate::record::{self, Numbers};
 use crate::{KeyMeta, Mvcc, MvccError, RangeResult};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use std::cell::OnceCell;
 use tenet_base::{LeaseId, Revision};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_store::{ReadError, Records, Rev, Store};
+
+const NOT_ALIVE: &str = "a key that is known to be alive is in the index";
 
 /// The effects of one log entry, all at one main revision. Reads see the transaction's own writes.
 #[derive(Debug)]
@@ -40,12 +42,21 @@ impl<'a> WriteTxn<'a> {
         self
     }
 
-    /// Counts a change, and returns its revision.
-    fn next_rev(&mut self) -> Rev {
-        let rev = Rev::new(self.mvcc.revision + 1, self.changes);
+    /// The revision of the next change.
+    fn next_rev(&self) -> Rev {
+        Rev::new(self.mvcc.revision + 1, self.changes)
+    }
+
+    /// Stores the record of the next change, and counts that.
+    #[inline]
+    fn append(&mut self, tombstone: bool, key: &[u8], value: &[u8], numbers: &Numbers) {
+        let (rev, bytes_max) = (self.next_rev(), record::bytes_max(key, value));
+        let encode = |out: &mut BytesMut| record::encode(out, key, value, numbers);
+        self.mvcc
+            .store
+            .append_in_place(rev, tombstone, bytes_max, encode);
         let changes = self.changes.checked_add(1);
         self.changes = changes.expect("a transaction's changes fit in 32 bits");
-        rev
     }
 
     fn reader(&self) -> Reader<'_, TrackedStore<'_>> {
@@ -83,9 +94,7 @@ impl<'a> WriteTxn<'a> {
             version: entry.version,
             lease: lease.0,
         };
-        self.mvcc.store.append(rev, false, |out| {
-            record::encode(out, key, value, &numbers);
-        });
+        self.append(false, key, value, &numbers);
         (superseded, rev)
     }
 
@@ -96,16 +105,15 @@ impl<'a> WriteTxn<'a> {
 
     /// Like [`WriteTxn::delete`]. Returns the revision that the key had.
     pub fn remove(&mut self, key: &[u8]) -> Option<Rev> {
-        self.head(key)?;
-        self.delete_at(key, None).0
+        self.delete_at(key, None)?.0
     }
 
-    /// Deletes a key that is known to be alive, which saves a lookup.
+    /// Deletes a key that is known to be alive.
     ///
     /// # Panics
     /// If the key is not alive.
     pub fn delete_live(&mut self, key: &[u8]) {
-        self.delete_at(key, None);
+        self.delete_at(key, None).expect(NOT_ALIVE);
     }
 
     /// The same for many keys. It is fastest if they ascend. Returns the revisions that they had.
@@ -121,7 +129,7 @@ impl<'a> WriteTxn<'a> {
                 self.mvcc.prefetch(group.iter().map(|key| &key[..]));
             }
             for key in group {
-                let (old, path) = self.delete_at(key, next);
+                let (old, path) = self.delete_at(key, next).expect(NOT_ALIVE);
                 superseded.extend(old);
                 neighbours += usize::from(path == next);
                 next = path;
@@ -130,15 +138,18 @@ impl<'a> WriteTxn<'a> {
         superseded
     }
 
-    /// Returns the revision that the key had, and where it was. `guess` is for a key that was not prefetched.
-    fn delete_at(&mut self, key: &[u8], guess: Option<Path>) -> (Option<Rev>, Option<Path>) {
+    /// Returns the revision that the key had, and where it was; `None` if it is not alive. `guess` is for a
+    /// key that was not prefetched.
+    fn delete_at(
+        &mut self,
+        key: &[u8],
+        guess: Option<Path>,
+    ) -> Option<(Option<Rev>, Option<Path>)> {
         let rev = self.next_rev();
         let guess = self.mvcc.paths.take(key).or(guess);
-        let (change, path) = self.mvcc.tree.delete(key, rev, guess);
-        self.mvcc.store.append(rev, true, |out| {
-            record::encode(out, key, &[], &Numbers::default());
-        });
-        (change.superseded, path)
+        let (change, path) = self.mvcc.tree.delete(key, rev, guess)?;
+        self.append(true, key, &[], &Numbers::default());
+        Some((change.superseded, path))
     }
 
     /// The newest state of a live key, own writes included.
@@ -333,6 +344,16 @@ mod tests {
         assert_eq!(txn.delete_all_live(&keys[2..3]), [c]);
         assert_eq!(txn.replace(b"b", b"", LeaseId(0)).0, None);
         txn.end();
+    }
+
+    #[test]
+    fn no_revisions_are_guessed_for_a_group_that_begins_with_new_keys() {
+        let mut mvcc = Mvcc::default();
+        let mut txn = mvcc.begin();
+        txn.replace(b"a", b"", LeaseId(0));
+        txn.end();
+        let guesses = [b"abcd", b"bacd"].map(|keys| mvcc.prefetch_revisions(keys.chunks(1)).len());
+        assert_eq!(guesses, [1, 0]);
     }
 
     #[test]

@@ -5,24 +5,26 @@
 //! need the same are replaced too.
 
 use super::inner::{Inner, Sep};
-use super::{Change, Child, Entry, INNER_CHILDREN_MAX, Node, Path};
+use super::{Change, Child, Entry, INNER_CHILDREN_MAX, KeyPlace, Node, Path};
 use std::sync::Arc;
 use tenet_store::Rev;
 
 /// The new right neighbour of a subtree, with the separator before it.
 pub(super) type Split = (Sep, Child);
 
-/// Inserts a new head of `key` into the subtree. It is searched from where `path` ends.
+/// Inserts a new head of `key` into the subtree. It is searched from where `path` ends, and in its leaf unless
+/// its place is given.
 pub(super) fn write(
     child: &mut Child,
     key: &[u8],
-    mut path: Path,
+    (mut path, place): (Path, Option<KeyPlace<'_>>),
     make: impl FnOnce(Option<&Entry>) -> Entry,
 ) -> (Change, Option<Split>) {
     let inner = match &mut child.node {
         Node::Inner(inner) => inner,
         Node::Leaf(leaf) => {
-            let place = leaf.keys().find(key);
+            let place = place.unwrap_or_else(|| leaf.keys().find(key));
+            debug_assert_eq!(place, leaf.keys().find(key));
             let head = leaf.head(place, Rev::MAX);
             let superseded = head.filter(|head| !head.tombstone).map(|head| head.rev());
             let entry = make(head.as_ref());
@@ -47,7 +49,7 @@ pub(super) fn write(
     let at = path.pop_front().unwrap_or_else(|| inner.child_of_head(key));
     debug_assert_eq!(at, inner.child_of_head(key));
     let before = inner.children[at].sum.get();
-    let (change, split) = write(&mut inner.children[at], key, path, make);
+    let (change, split) = write(&mut inner.children[at], key, (path, place), make);
     let replaces_leaves = is_shared && matches!(inner.children[at].node, Node::Leaf(_));
     if split.is_none() && !replaces_leaves {
         let after = inner.children[at].sum.get();

@@ -353,7 +353,7 @@ impl Tree {
     }
 
     #[inline(always)]
-    fn confirm<'a>(&'a self, key: &'a [u8], guess: Option<Path>) -> Option<Located<'a>> {
+    fn confirm<'k>(&self, key: &'k [u8], guess: Option<Path>) -> Option<Located<'_, 'k>> {
         guess?.confirmed(&self.root, key)
     }
 
@@ -361,48 +361,34 @@ impl Tree {
     /// is right.
     pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Change {
         let located = self.locate(key, guess);
-        let in_place = located.and_then(|at| match at.place.new {
-            None => self.overwrite_in_place(at, rev, false),
-            Some(key) => at.leaf.add_key(at.place.number, key, rev).map(|entry| {
-                self.update_summaries(at.path, |sum| sum.add_entry(&entry, true));
-                let superseded = None;
-                Change { entry, superseded }
-            }),
-        });
-        if let Some(change) = in_place {
+        if let Some(change) = located.and_then(|at| self.put_in_place(at, rev)) {
             self.count_write(rev);
             return change;
         }
-        self.write(key, rev, located.map(|at| at.path), |head| {
+        self.write(key, rev, located.map(Located::target), |head| {
             Entry::after(head, rev)
         })
     }
 
-    /// Writes a tombstone for `key`, which must be alive. `guess` saves a search if it is right.
+    /// Writes a tombstone for `key`, if it is alive. `guess` saves a search if it is right.
     /// Also returns where the key was.
     pub(crate) fn delete(
         &mut self,
         key: &[u8],
         rev: Rev,
         guess: Option<Path>,
-    ) -> (Change, Option<Path>) {
+    ) -> Option<(Change, Option<Path>)> {
         let located = self.locate(key, guess);
         let path = located.map(|at| at.path);
-        if let Some(at) = located
-            && let Some(change) = self.overwrite_in_place(at, rev, true)
-        {
-            self.update_summaries(at.path, |sum| sum.delete_key(rev));
+        if let Some(change) = located.and_then(|at| self.delete_in_place(at, rev)) {
             self.count_write(rev);
-            return (change, path);
+            return Some((change, path));
         }
-        let change = self.write(key, rev, path, |head| {
-            assert!(
-                head.is_some_and(|head| !head.tombstone),
-                "tombstone at {rev} for a key that is not alive"
-            );
-            Entry::new(rev, 0, 0, true)
-        });
-        (change, path)
+        self.newest_at(key, located)
+            .filter(|head| !head.tombstone)?;
+        let tombstone = Entry::new(rev, 0, 0, true);
+        let change = self.write(key, rev, located.map(Located::target), |_| tombstone);
+        Some((change, path))
     }
 
     /// Writes the entry that `judge` makes of the newest one of `key`, tombstones included. It must be above all
@@ -414,30 +400,58 @@ impl Tree {
         guess: Option<Path>,
         judge: impl FnOnce(Option<&Entry>) -> Result<Entry, E>,
     ) -> Result<(), E> {
-        let (path, head) = match self.locate(key, guess) {
-            Some(at) => (Some(at.path), at.leaf.head(at.place, Rev::MAX)),
-            None => (None, self.find(key, i64::MAX)),
-        };
+        let located = self.locate(key, guess);
+        let head = self.newest_at(key, located);
         let entry = judge(head.as_ref())?;
-        if entry == Entry::after(head.as_ref(), entry.rev()) {
-            self.put(key, entry.rev(), path);
-        } else if entry.tombstone && head.is_some_and(|head| !head.tombstone) {
-            self.delete(key, entry.rev(), path);
+        let rev = entry.rev();
+        let in_place = match located {
+            Some(at) if entry.tombstone => self.delete_in_place(at, rev),
+            Some(at) if entry == Entry::after(head.as_ref(), rev) => self.put_in_place(at, rev),
+            _ => None,
+        };
+        if in_place.is_some() {
+            self.count_write(rev);
         } else {
-            self.write(key, entry.rev(), path, |_| entry);
+            self.write(key, rev, located.map(Located::target), |_| entry);
         }
         Ok(())
     }
 
+    /// The newest entry of `key`, tombstones included.
+    #[inline]
+    fn newest_at(&self, key: &[u8], located: Option<Located<'_, '_>>) -> Option<Entry> {
+        match located {
+            Some(at) => at.leaf.head(at.place, Rev::MAX),
+            None => self.find(key, i64::MAX),
+        }
+    }
+
     #[inline(always)]
-    fn locate<'a>(&'a self, key: &'a [u8], guess: Option<Path>) -> Option<Located<'a>> {
+    fn locate<'k>(&self, key: &'k [u8], guess: Option<Path>) -> Option<Located<'_, 'k>> {
         self.confirm(key, guess)
             .or_else(|| Path::to(&self.root, key))
     }
 
+    #[inline(always)]
+    fn put_in_place(&self, at: Located<'_, '_>, rev: Rev) -> Option<Change> {
+        let Some(key) = at.place.new else {
+            return self.overwrite_in_place(at, rev, false);
+        };
+        let (entry, superseded) = (at.leaf.add_key(at.place.number, key, rev)?, None);
+        self.update_summaries(at.path, |sum| sum.add_entry(&entry, true));
+        Some(Change { entry, superseded })
+    }
+
+    #[inline(always)]
+    fn delete_in_place(&self, at: Located<'_, '_>, rev: Rev) -> Option<Change> {
+        let change = self.overwrite_in_place(at, rev, true)?;
+        self.update_summaries(at.path, |sum| sum.delete_key(rev));
+        Some(change)
+    }
+
     /// Adds an overwrite to its leaf, and flags the path to it. `None` is always safe: the leaf is copied then.
     #[inline(always)]
-    fn overwrite_in_place(&self, at: Located<'_>, rev: Rev, tombstone: bool) -> Option<Change> {
+    fn overwrite_in_place(&self, at: Located<'_, '_>, rev: Rev, tombstone: bool) -> Option<Change> {
         let key = at.place.new.is_none().then_some(at.place.number as u16)?;
         let change = at.leaf.overwrite(Overwrite {
             rev,
@@ -462,15 +476,17 @@ impl Tree {
         (self.newest, self.entries) = (rev, self.entries + 1);
     }
 
-    /// Writes by copying. `path` must be right, if there is one.
+    /// Writes by copying. `target` must be right, if there is one.
     fn write(
         &mut self,
         key: &[u8],
         rev: Rev,
-        path: Option<Path>,
+        target: Option<(Path, KeyPlace<'_>)>,
         make: impl FnOnce(Option<&Entry>) -> Entry,
     ) -> Change {
-        let (change, split) = copy::write(&mut self.root, key, path.unwrap_or_default(), make);
+        let (path, place) = target.unzip();
+        let known = (path.unwrap_or_default(), place);
+        let (change, split) = copy::write(&mut self.root, key, known, make);
         self.count_write(rev);
         if let Some((sep, right)) = split {
             let left = std::mem::replace(&mut self.root, right.clone());

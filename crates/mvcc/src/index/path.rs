@@ -20,17 +20,25 @@ pub(crate) struct Path {
 
 /// A path that leads to its key, and where it ends.
 #[derive(Clone, Copy)]
-pub(super) struct Located<'a> {
+pub(super) struct Located<'a, 'k> {
     pub(super) path: Path,
     pub(super) end: &'a Child,
     pub(super) leaf: &'a Leaf,
-    pub(super) place: KeyPlace<'a>,
+    pub(super) place: KeyPlace<'k>,
+}
+
+impl<'k> Located<'_, 'k> {
+    /// What does not borrow the tree. It is right until the next write.
+    #[inline(always)]
+    pub(super) fn target(self) -> (Path, KeyPlace<'k>) {
+        (self.path, self.place)
+    }
 }
 
 impl Path {
     /// Searches the path to `key`. `None` if a path cannot be that long.
     #[inline]
-    pub(super) fn to<'a>(root: &'a Child, key: &'a [u8]) -> Option<Located<'a>> {
+    pub(super) fn to<'a, 'k>(root: &'a Child, key: &'k [u8]) -> Option<Located<'a, 'k>> {
         let (mut path, mut end) = (Path::default(), root);
         for _ in 0..TURNS_MAX {
             match &end.node {
@@ -56,7 +64,11 @@ impl Path {
 
     /// This path, if it certainly leads to `key`.
     #[inline(always)]
-    pub(super) fn confirmed<'a>(self, root: &'a Child, key: &'a [u8]) -> Option<Located<'a>> {
+    pub(super) fn confirmed<'a, 'k>(
+        self,
+        root: &'a Child,
+        key: &'k [u8],
+    ) -> Option<Located<'a, 'k>> {
         let end = self.end(root)?;
         let Node::Leaf(leaf) = &end.node else {
             return None;

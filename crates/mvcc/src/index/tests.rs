@@ -59,8 +59,11 @@ impl Twin {
         let newest = self.find(key, i64::MAX).copied();
         let head = newest.filter(|head| !head.tombstone);
         assert_eq!(self.tree.head_by(key, guess).as_ref().map(plain), head);
+        for at in [rev.main / 2, rev.main - 3, rev.main - 1] {
+            assert_eq!(self.tree.find_by(key, at, guess), self.tree.find(key, at));
+        }
         let entry = match (delete, head) {
-            (true, None) => return,
+            (true, None) => return assert!(self.tree.delete(key, rev, guess).is_none()),
             (true, Some(_)) => Entry::new(rev, 0, 0, true),
             (false, None) => Entry::new(rev, rev.main, 1, false),
             (false, Some(head)) => Entry::new(rev, head.create, head.version + 1, false),
@@ -77,7 +80,7 @@ impl Twin {
             assert_eq!(judged, Ok(()));
         } else {
             let change = match delete {
-                true => self.tree.delete(key, rev, guess).0,
+                true => self.tree.delete(key, rev, guess).unwrap().0,
                 false => self.tree.put(key, rev, guess),
             };
             assert_eq!(plain(&change.entry), entry);
@@ -367,6 +370,25 @@ fn hundred_keys() -> Tree {
         builder.push(key.as_bytes(), Entry::first(Rev::new(2, number)));
     }
     builder.finish().into_tree()
+}
+
+#[test]
+fn a_leaf_is_split_at_the_shortest_separator_near_its_middle() {
+    for (first_group, wanted) in [(3, "b"), (5, "b"), (7, "a/4")] {
+        let mut tree = Tree::default();
+        for (number, main) in (0..=LEAF_ENTRIES_MAX).rev().zip(2..) {
+            let group = if number < first_group { "a" } else { "b" };
+            tree.put(
+                format!("{group}/{number}").as_bytes(),
+                Rev::new(main, 0),
+                None,
+            );
+        }
+        let Node::Inner(root) = &tree.root.node else {
+            panic!("the leaf was not split");
+        };
+        assert_eq!(root.seps.get(0).unwrap().key, wanted.as_bytes());
+    }
 }
 
 /// The sub-revision is one that the revoke of a large lease has.
