@@ -31,6 +31,7 @@ use std::sync::Arc;
 use tenet_base::{Index, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
+use tenet_raft::tracker::ProgressState;
 use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
 use tenet_state::State;
 use unfreed::Unfreed;
@@ -456,7 +457,7 @@ impl<W: Waiter> Consensus<W> {
     }
 
     /// Drops applied entries from memory; they are durable on disk. Without followers all are
-    /// dropped, else `catchup_entries` are kept for slow followers, up to
+    /// dropped, else `catchup_entries` and the unsent ones are kept for slow followers, up to
     /// [`limits::LOG_MEMORY_BYTES_MAX`], and all that a follower needs after its snapshot.
     fn forget_applied(&mut self, out: &mut Outputs<W>) {
         if self.raft.log().bytes() > limits::LOG_CATCH_UP_BYTES_MAX {
@@ -474,7 +475,8 @@ impl<W: Waiter> Consensus<W> {
             .unneeded()
             .map_or(applied, Index::get)
             .min(applied);
-        let mut to = applied.saturating_sub(window).min(unneeded).max(forgotten);
+        let unwanted = applied.saturating_sub(window).min(self.sent_to_all());
+        let mut to = unwanted.min(unneeded).max(forgotten);
         // Dropping many at once costs less than one by one.
         let run = FORGET_ENTRIES.min(self.catchup_entries.max(1));
         if to >= forgotten + run {
@@ -484,6 +486,15 @@ impl<W: Waiter> Consensus<W> {
             to = to.midpoint(unneeded).max(to + 1);
             self.forget_through(to);
         }
+    }
+
+    /// The last entry that was sent to each connected follower. Under load, one that pauses for a second is
+    /// beyond the usual window, and a snapshot would cost far more than its entries.
+    fn sent_to_all(&self) -> u64 {
+        let followers = self.raft.tracker().progress.iter();
+        let connected = followers
+            .filter(|(id, one)| *id != self.raft.id() && one.state == ProgressState::Replicate);
+        connected.fold(u64::MAX, |sent, (_, one)| sent.min(one.next.get() - 1))
     }
 
     /// Drops entries through `index` from memory. A follower that needs them gets a snapshot of the

@@ -149,6 +149,23 @@ fn the_entries_after_a_snapshot_are_sent_once_and_no_more_at_a_time_than_can_be_
 }
 
 #[test]
+fn a_follower_that_pauses_needs_a_snapshot_only_beyond_the_memory_of_the_log() {
+    for (missed_mib, snapshots) in [(50, 0), (100, 1)] {
+        let mut leader = Leader::sending();
+        leader.hear(MessageType::AppResp, leader.actor.applied);
+        leader.snapshots = 0;
+        leader.write(missed_mib, 1 << 20);
+        assert!(leader.kept() << 20 <= limits::LOG_MEMORY_BYTES_MAX);
+        while let Some(last) = std::mem::take(&mut leader.sent).last() {
+            leader.hear(MessageType::AppResp, last.index());
+        }
+        assert_eq!(leader.snapshots, snapshots);
+        leader.write(WINDOW, 1);
+        assert!(snapshots > 0 || leader.kept() < 2 * WINDOW);
+    }
+}
+
+#[test]
 fn nothing_is_kept_for_a_member_that_is_gone() {
     let mut leader = Leader::sending();
     leader.write(100, 1);
