@@ -210,6 +210,16 @@ impl Keeper {
         }
     }
 
+    /// Bytes that the current job has written. A rewrite counts those that it has read too.
+    #[must_use]
+    pub fn moved_bytes(&self) -> u64 {
+        let moved = |(_, work): &(Token, Work)| match work {
+            Work::Job(writing) => writing.job.moved_bytes(),
+            _ => 0,
+        };
+        self.running.iter().map(moved).sum()
+    }
+
     /// Bytes that the current rewrite has read and written.
     #[must_use]
     pub fn rewritten_bytes(&self) -> u64 {

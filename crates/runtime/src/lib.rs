@@ -32,6 +32,7 @@ mod restore;
 mod snapshot;
 mod status;
 mod steps;
+mod store_lag;
 mod store_thread;
 mod sync;
 mod threads;

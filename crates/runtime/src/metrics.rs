@@ -152,6 +152,8 @@ pub struct Metrics {
     pub defragmenting: Arc<()>,
     /// Compactions.
     pub compaction: CompactionMetrics,
+    /// Requests and writes of the WAL that have waited for the store.
+    pub delayed_writes: Counter,
     /// Bytes of the store that the scrub has checked.
     pub scrubbed_bytes: Counter,
     /// Damaged records that it has found.
@@ -214,6 +216,7 @@ impl Default for Metrics {
                 last_unix_s: Gauge::new(),
                 since: Mutex::default(),
             },
+            delayed_writes: Counter::new(),
             scrubbed_bytes: Counter::new(),
             damages_found: Counter::new(),
         }

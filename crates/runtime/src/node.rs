@@ -150,10 +150,10 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         "consensus",
         Box::new(move || threads::run_consensus(consensus, &to, &counts, tick, &time)),
     )?;
-    let to = Arc::clone(&mailboxes);
+    let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
     spawn(
         "log",
-        Box::new(move || threads::run_log_writer(log_writer, disk, &to)),
+        Box::new(move || threads::run_log_writer(log_writer, disk, &to, &counts)),
     )?;
     let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
     let slow_apply = options.slow_apply;

@@ -60,8 +60,18 @@ pub(crate) struct StoreThread<'a> {
 }
 
 impl StoreThread<'_> {
-    /// Runs a job to its end. A rewrite is abandoned when the member stops.
     fn keep(&mut self, job: StoreJob) {
+        let lag = &self.mailboxes.store_lag;
+        lag.begin_job();
+        let result = self.run(job);
+        lag.end_job(result.as_ref().is_some_and(has_flushed));
+        if let Some(result) = result {
+            self.announce(result);
+        }
+    }
+
+    /// Runs a job to its end. A rewrite is abandoned without a result when the member stops.
+    fn run(&mut self, job: StoreJob) -> Option<JobResult> {
         let is_rewrite = job.is_rewrite();
         let begin = Instant::now();
         let started = self.keeper.start(job, &mut self.disk);
@@ -69,13 +79,16 @@ impl StoreThread<'_> {
         loop {
             let step = Instant::now();
             result = result.or_else(|| self.pump());
-            if let Some(result) = result {
-                return self.announce(result);
+            if result.is_some() {
+                return result;
             }
+            self.mailboxes
+                .store_lag
+                .set_moved_bytes(self.keeper.moved_bytes());
             if is_rewrite {
                 self.throttle(begin, step);
                 if self.mailboxes.is_stopping() {
-                    return;
+                    return None;
                 }
             }
             self.check_space();
@@ -222,6 +235,10 @@ impl StoreThread<'_> {
             }
         }
     }
+}
+
+fn has_flushed(result: &JobResult) -> bool {
+    matches!(result, JobResult::Done { position, received, .. } if position.is_some() || received.is_some())
 }
 
 fn log_abandoned(why: &Abandoned) {

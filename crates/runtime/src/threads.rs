@@ -15,6 +15,7 @@ use crate::mailbox::Mailbox;
 use crate::metrics::Metrics;
 use crate::peers::{self, Connected, PeerTransport};
 use crate::steps;
+use crate::store_lag::StoreLag;
 use crate::waiter::TaskWaiter;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -52,6 +53,7 @@ pub(crate) struct Mailboxes {
     pub(crate) log: Mailbox<Mail<LogInput>>,
     pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
     pub(crate) store: Mailbox<Mail<StoreInput>>,
+    pub(crate) store_lag: StoreLag,
     /// The log writer is busy, and its completion will wake the consensus thread.
     syncing: AtomicBool,
     outlet: Connected,
@@ -75,6 +77,7 @@ impl Mailboxes {
             log: Mailbox::new(),
             applier: Mailbox::new(),
             store: Mailbox::new(),
+            store_lag: StoreLag::default(),
             syncing: AtomicBool::new(false),
             outlet: Connected::new(),
             peer_bytes: AtomicUsize::new(0),
@@ -390,12 +393,23 @@ fn log_notice(notice: &Notice) {
     }
 }
 
-pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &Mailboxes) {
+pub(crate) fn run_log_writer(
+    mut actor: LogWriter,
+    disk: RealDisk,
+    mailboxes: &Mailboxes,
+    metrics: &Metrics,
+) {
     let mut disk = disk.for_appends();
     let (mut mail, mut inputs) = (Vec::new(), Vec::new());
     loop {
         mailboxes.log.receive(&mut mail, None);
         let stop = unpack(&mut mail, &mut inputs);
+        if mailboxes
+            .store_lag
+            .admit_entries(inputs.iter().map(entry_bytes).sum())
+        {
+            metrics.delayed_writes.add(1);
+        }
         let mut out = LogOutputs::default();
         actor.handle(&mut inputs, &mut disk, &mut out);
         // `submit` blocks, so the completions are there already.
@@ -418,6 +432,13 @@ pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &M
         if let Err(error) = disk.zero_ahead() {
             fatal::exit("failed to write the WAL", &error);
         }
+    }
+}
+
+fn entry_bytes(input: &LogInput) -> u64 {
+    match input {
+        LogInput::Append(some) => some.entries.iter().map(|one| one.data.len() as u64).sum(),
+        _ => 0,
     }
 }
 

@@ -7,6 +7,7 @@ use tenet_base::counters::Counter;
 use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};
 use tenet_proto::etcdserverpb::{AlarmRequest, AlarmType, InternalRaftRequest, alarm_request};
 use tenet_proto::nested::first_key;
+use tenet_proto::prost::Message as _;
 use tenet_proto::{ApiError, Code};
 use tenet_state::{Response, needs_records};
 
@@ -47,6 +48,9 @@ impl Node {
         } else {
             prepared
         };
+        if self.mailboxes().store_lag.holds_clients() {
+            Box::pin(self.await_store(&prepared.request)).await;
+        }
         let outcome = match self.propose(prepared).await {
             Ok(Outcome::Outdated(data)) => Box::pin(self.propose_again(data, who)).await,
             outcome => outcome,
@@ -67,6 +71,15 @@ impl Node {
                 }
                 Err(self.with_cause(error))
             }
+        }
+    }
+
+    /// Delays a write of values while the store is far behind.
+    async fn await_store(&self, request: &InternalRaftRequest) {
+        if request.put.is_some() || request.txn.is_some() {
+            self.metrics().delayed_writes.add(1);
+            let lag = &self.mailboxes().store_lag;
+            lag.admit_request(request.encoded_len() as u64).await;
         }
     }
 

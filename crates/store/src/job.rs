@@ -313,7 +313,9 @@ impl Job {
                 // Unreadable records are marked, since the job would fail on them again and again.
                 let block = segment.block_once(run.clone(), writing.block.as_ref());
                 let block = block.inspect_err(|_| drop(segment.mark_damaged(run.clone())))?;
-                self.read_bytes += block.len_bytes();
+                if !segment.is_in_memory() {
+                    self.read_bytes += block.len_bytes();
+                }
                 for at in run.clone().filter(|&at| !gone(at)) {
                     let record = segment.record_of(writing.segment, at, &block);
                     let record = record.inspect_err(|_| drop(segment.mark_damaged(at..at + 1)))?;

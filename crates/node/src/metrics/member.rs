@@ -236,6 +236,11 @@ fn collect_counts(node: &Node, page: &mut Page) {
             metrics.promotions.get(),
         ),
         (
+            "tenet_store_delayed_writes_total",
+            "Requests and writes of the WAL that have waited because the store was far behind.",
+            metrics.delayed_writes.get(),
+        ),
+        (
             "tenet_store_scrubbed_bytes_total",
             "Bytes of the store that the scrub has read and checked.",
             metrics.scrubbed_bytes.get(),
