@@ -17,6 +17,7 @@ mod key_forms;
 mod leased_keys;
 mod lists;
 mod measure;
+mod objects;
 mod others;
 mod overload;
 mod queues;
@@ -55,19 +56,20 @@ usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster,
-                  renewals, threads, key-forms, leased-keys, recovery, costly-writes and queues
+                  renewals, threads, key-forms, objects, leased-keys, recovery, costly-writes and queues
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
                   cluster-leases, renewals, overload, lists, store, short, big-reads, many, stalls,
-                  users, json, costs, tracing, pgo, threads, key-forms, leased-keys, costly-writes,
-                  queues, recovery, others or bare-disk; lists, store, short, many, stalls, threads,
-                  key-forms, leased-keys, recovery and costly-writes need root, for cgroups and cold files,
+                  users, json, costs, tracing, pgo, threads, key-forms, objects, leased-keys,
+                  costly-writes, queues, recovery, others or bare-disk; lists, store, short, many,
+                  stalls, threads, key-forms, objects, leased-keys, recovery and costly-writes need
+                  root, for cgroups and cold files,
                   stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
                   bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
                   `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls, threads,
-                  key-forms, leased-keys and recovery
+                  key-forms, objects, leased-keys and recovery
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";

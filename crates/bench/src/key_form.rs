@@ -92,9 +92,9 @@ fn fill(out: &mut Vec<u8>, end: usize, letters: &[u8], mut seed: u64) {
     while out.len() < end {
         seed = split_mix(seed);
         let letter = |byte: u8| letters[usize::from(byte) * letters.len() / 256];
-        out.extend(seed.to_le_bytes().map(letter));
+        let missing = end - out.len();
+        out.extend(seed.to_le_bytes().map(letter).iter().take(missing));
     }
-    out.truncate(end);
 }
 
 #[cfg(test)]

@@ -125,6 +125,8 @@ const STOP: Figure = finding("from SIGTERM to the exit, s", "/findings/stop_s");
 const RESTORE: Figure = finding("the restore alone, s", "/findings/work_s");
 
 const APPLIER: Figure = finding("applier, us per operation", "/findings/applier");
+const LOG: Figure = finding("log, us per operation", "/findings/log");
+const STORE: Figure = finding("store, us per operation", "/findings/store");
 const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
@@ -164,6 +166,9 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.ends_with(": new keys") => &[APPLIER, CPU, PER_KEY_AGAIN, START],
         scenario if scenario.ends_with(": transactions") => &[APPLIER, CPU],
         scenario if scenario.starts_with("pods: puts") => &[APPLIER, CPU],
+        "objects: transaction" => &[APPLIER, LOG, STORE, CPU, PEAK],
+        scenario if scenario.starts_with("objects") => &[CPU, THROUGHPUT],
+        scenario if scenario.ends_with("than the WAL") => &[MEMORY_PEAK, THROUGHPUT, P99],
         scenario if scenario.starts_with("overwrite with") => &[APPLIER, CPU],
         scenario if scenario.starts_with("delete of a range") => &[WORK],
         _ => return None,
@@ -226,14 +231,14 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `objects`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
 The speed of a shared machine changes by a factor of two or more within an hour, so compare the servers of one row, not the times of different groups.
 A run with errors shows how many operations failed, as a part of all.
-On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster`, `threads`, `leased-keys` and the transactions of `key-forms` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
+On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster`, `threads`, `leased-keys`, the first three scenarios of `objects` and the transactions of `key-forms` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
 A host with a CPU quota also stops the whole machine, for about 10 ms in every 100, once both cores and the disk are busy. That does not all show as steal, and it can give the faster server the worse p99: see one client in `cluster`. With the load generator on the servers' core, Tenet's p99 is below that of c74b4c4 there.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
@@ -272,6 +277,7 @@ fn section(raw: &Value) -> String {
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("key-forms") => super::key_forms::METHOD.to_owned() + &servers_table(raw),
+        Some("objects") => super::objects::METHOD.to_owned() + &servers_table(raw),
         Some("leased-keys") => super::leased_keys::METHOD.to_owned() + &servers_table(raw),
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
         Some("recovery") => super::recovery::METHOD.to_owned() + &servers_table(raw),

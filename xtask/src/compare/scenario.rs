@@ -6,8 +6,8 @@ use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
-    bare_disk, costly_writes, costs, fan_out, key_forms, leased_keys, lists, others, overload,
-    queues, recovery, renewals, stalls, store, threads, users,
+    bare_disk, costly_writes, costs, fan_out, key_forms, leased_keys, lists, objects, others,
+    overload, queues, recovery, renewals, stalls, store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -136,6 +136,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "key-forms",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: key_forms::key_forms,
+    },
+    Group {
+        name: "objects",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: objects::objects,
     },
     Group {
         name: "leased-keys",

@@ -17,6 +17,7 @@ pub(super) const CLOUD_DISK: [(Limit, u32); 2] =
 #[derive(Clone, Copy)]
 pub(super) enum Limit {
     Writes,
+    WrittenBytes,
     Reads,
     ReadBytes,
 }
@@ -26,6 +27,7 @@ impl Limit {
     fn names(self, is_v1: bool) -> (&'static str, &'static str) {
         let (file, name) = match self {
             Limit::Writes => ("blkio.throttle.write_iops_device", "wiops="),
+            Limit::WrittenBytes => ("blkio.throttle.write_bps_device", "wbps="),
             Limit::Reads => ("blkio.throttle.read_iops_device", "riops="),
             Limit::ReadBytes => ("blkio.throttle.read_bps_device", "rbps="),
         };

@@ -30,6 +30,7 @@ const OTHER_CALLS: &[&str] = &[
     "put --gateway --conns 20 --clients 20",
     "watch --watchers 3000 --target each --conns 6 --clients 100",
     "watch --watchers 300 --target range --stream-each --conns 6 --clients 100",
+    "watch --watchers 6 --target range --prev-kv --conns 6 --clients 300",
     "watch --watchers 300 --conns 6 --clients 50 --await-events --key-space-size 1",
     "put --conns 6 --clients 900 --prefix /events/ --key-space-size 1000000000000",
     "put --conns 6 --clients 900 --prefix /events/ --key-form pods --key-size 64",
