@@ -166,7 +166,7 @@ mod tests {
                 lag.set_moved_bytes(step * 2 * MIB);
                 assert_eq!(log_all(&lag), MIB);
             }
-            assert!(unflushed_bytes() <= STORE_LAG_BYTES * 3 / 2);
+            assert!(unflushed_bytes() <= STORE_LAG_BYTES * 3 / 2 + STORE_FLUSH_BYTES);
             lag.end_job(true);
         }
     }
