@@ -213,21 +213,21 @@ impl Keeper {
     /// Bytes that the current job has written. A rewrite counts those that it has read too.
     #[must_use]
     pub fn moved_bytes(&self) -> u64 {
-        let moved = |(_, work): &(Token, Work)| match work {
-            Work::Job(writing) => writing.job.moved_bytes(),
-            _ => 0,
-        };
-        self.running.iter().map(moved).sum()
+        self.writings().map(|one| one.job.moved_bytes()).sum()
     }
 
     /// Bytes that the current rewrite has read and written.
     #[must_use]
     pub fn rewritten_bytes(&self) -> u64 {
-        let moved = |(_, work): &(Token, Work)| match work {
-            Work::Job(writing) if writing.position.is_none() => writing.job.moved_bytes(),
-            _ => 0,
-        };
-        self.running.iter().map(moved).sum()
+        let rewrites = self.writings().filter(|one| one.position.is_none());
+        rewrites.map(|one| one.job.moved_bytes()).sum()
+    }
+
+    fn writings(&self) -> impl Iterator<Item = &Writing> {
+        self.running.iter().filter_map(|(_, work)| match work {
+            Work::Job(writing) => Some(&**writing),
+            _ => None,
+        })
     }
 
     /// Continues after a completion of the disk. Returns the result of the job once it has ended.

@@ -196,6 +196,10 @@ impl Encoder {
         }
     }
 
+    pub(crate) fn capacity(&self) -> usize {
+        self.buffer.capacity()
+    }
+
     /// Appends a record whose data is the concatenation of `parts`.
     pub(crate) fn record(&mut self, kind: Kind, parts: &[&[u8]]) {
         let data_len: usize = parts.iter().map(|part| part.len()).sum();

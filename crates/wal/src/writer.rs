@@ -623,8 +623,9 @@ impl WalWriter {
         self.crc = encoder.crc();
         self.offset += len;
         self.appended_bytes += len;
+        let is_kept = encoder.capacity() <= limits::WAL_KEPT_BUFFER_BYTES_MAX;
         let data = encoder.finish();
-        if data.len() <= limits::WAL_KEPT_BUFFER_BYTES_MAX {
+        if is_kept {
             self.written = data.clone();
         }
         ops.push(DiskOp::Write { path, offset, data });
