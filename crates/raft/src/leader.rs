@@ -289,10 +289,12 @@ impl<S: LogStore> Raft<S> {
             return;
         };
         progress.recent_active = true;
-        progress.paused = false;
-        // Also if the follower has everything but is being probed: its response ends the probing.
-        if progress.matched < self.log.last_index() || progress.state == ProgressState::Probe {
-            self.send_append(from, true);
+        if self.reads.may_resend(from) {
+            progress.paused = false;
+            // Also if the follower has everything but is being probed: its response ends the probing.
+            if progress.matched < self.log.last_index() || progress.state == ProgressState::Probe {
+                self.send_append(from, true);
+            }
         }
         self.on_read_ack(from, &message.context);
     }

@@ -5,6 +5,10 @@
 //! Reads are numbered within a term of leadership. Heartbeats carry the number of the latest read
 //! as eight bytes, and a follower that echoes it confirms that read and all earlier ones.
 //!
+//! [Short reads](Raft::with_short_reads) need no heartbeat if the leader and the follower that asks are a
+//! quorum. A follower ignores a response of an earlier term, also one of etcd. So if it accepts one, neither
+//! had left the term when the leader responded, and no later leader was elected by then.
+//!
 //! With leases, heartbeats also carry the leader's tick as eight more bytes. A follower that has
 //! heard from a leader votes for no one else for an election timeout. So for about that long after
 //! a tick that a quorum has echoed there is no other leader, and reads need no round. The lease
@@ -27,6 +31,7 @@ use crate::bugs::KnownBug;
 use crate::config::ReadOnly;
 use crate::marks::{Mark, mark};
 use crate::output::ReadState;
+use crate::quorum::VoteResult;
 use crate::raft::{Raft, Role};
 use crate::store::LogStore;
 
@@ -53,6 +58,9 @@ pub(crate) struct Reads {
     /// Ticks since the start of the leadership.
     tick: u64,
     lease_void: bool,
+    are_short: bool,
+    /// With short reads: the members that have answered a heartbeat in this tick.
+    answered: Vec<MemberId>,
 }
 
 /// The content of a heartbeat that its response echoes.
@@ -72,6 +80,8 @@ impl Reads {
             acks: Vec::new(),
             tick: 0,
             lease_void: false,
+            are_short: false,
+            answered: Vec::new(),
         }
     }
 
@@ -83,10 +93,22 @@ impl Reads {
         self.acks.clear();
         self.tick = 0;
         self.lease_void = false;
+        self.answered.clear();
     }
 
     pub(crate) fn tick(&mut self) {
         self.tick += 1;
+        self.answered.clear();
+    }
+
+    /// Notes a response to a heartbeat. Returns whether it may repeat appends that might be lost. If each
+    /// round of reads did, a follower that is probed would get a full message for each.
+    pub(crate) fn may_resend(&mut self, from: MemberId) -> bool {
+        let is_first = !self.answered.contains(&from);
+        if is_first && self.are_short {
+            self.answered.push(from);
+        }
+        is_first
     }
 
     /// Ends the lease, because another member may campaign although this one leads.
@@ -147,6 +169,14 @@ impl Reads {
 }
 
 impl<S: LogStore> Raft<S> {
+    /// Makes reads take fewer messages than in etcd's core: a follower counts for the quorum of its own
+    /// read, and heartbeats repeat appends once in a tick. The other members need not do the same.
+    #[must_use]
+    pub fn with_short_reads(mut self) -> Self {
+        self.reads.are_short = true;
+        self
+    }
+
     /// Requests the index that the state machine must have applied before a read that starts now is
     /// served. The result is a [`ReadState`] with the same `context`, or never comes. Contexts must
     /// not be reused. Returns whether the request was accepted or forwarded.
@@ -216,11 +246,19 @@ impl<S: LogStore> Raft<S> {
             }
             return self.finish_read(read, commit);
         }
+        if self.reads.are_short && self.is_quorum_with(read.from) {
+            return self.finish_read(read, commit);
+        }
         if self.config.read_only == ReadOnly::LeaseBased {
             mark(Mark::ReadWithoutLease);
         }
         self.reads.unconfirmed.push_back((read, commit));
         self.broadcast_heartbeat();
+    }
+
+    fn is_quorum_with(&self, other: MemberId) -> bool {
+        let voters = &self.tracker.configuration.voters;
+        voters.vote_result(|id| Some(id == other || self.is_self(id))) == VoteResult::Won
     }
 
     /// What `id` has confirmed; this member confirms everything to itself.

@@ -11,6 +11,7 @@ mod interaction;
 mod native;
 mod quorum;
 mod scripts;
+mod short_reads;
 mod slow_disks;
 mod transcripts;
 mod twins;

@@ -8,7 +8,7 @@ use tenet_raft::{
     Raft, ReadOnly, Role, StepError,
 };
 
-fn raft(id: u64, members: u64) -> Raft<MemoryLog> {
+pub(crate) fn raft(id: u64, members: u64) -> Raft<MemoryLog> {
     let config = Config {
         pre_vote: false,
         election_ticks: 3,
@@ -38,7 +38,7 @@ pub(crate) fn write(raft: &mut Raft<MemoryLog>, append: Append) -> Vec<Message> 
 }
 
 /// Does all pending work and returns the sent messages.
-fn settle(raft: &mut Raft<MemoryLog>) -> Vec<Message> {
+pub(crate) fn settle(raft: &mut Raft<MemoryLog>) -> Vec<Message> {
     let mut sent = Vec::new();
     while raft.has_output() {
         let output = raft.take_output();
@@ -75,7 +75,7 @@ fn leader_of_three() -> Raft<MemoryLog> {
     raft
 }
 
-fn message(kind: MessageType, term: u64) -> Message {
+pub(crate) fn message(kind: MessageType, term: u64) -> Message {
     Message {
         msg_type: kind as i32,
         from: 2,

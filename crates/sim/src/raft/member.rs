@@ -90,7 +90,13 @@ impl Member {
             applied: cut.applied,
             ..config
         };
-        self.raft = Some(Raft::new(config, log).expect("the durable state is valid"));
+        // Mixed, as in a cluster with members of etcd.
+        let has_short_reads = (config.seed ^ config.id.get()).is_multiple_of(2);
+        let raft = Raft::new(config, log).expect("the durable state is valid");
+        self.raft = Some(match has_short_reads {
+            true => raft.with_short_reads(),
+            false => raft,
+        });
     }
 
     /// Stops at once. Returns the appends that were not durable, oldest first; the caller decides
