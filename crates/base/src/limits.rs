@@ -23,14 +23,23 @@ pub const PROPOSAL_MESSAGES_HELD_MAX: usize = 1_024;
 pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Linearizable reads waiting for a read index.
 pub const READ_QUEUE_MAX: usize = 65_536;
+/// ReadIndex rounds of one member that are under way, without retries.
+pub const READ_ROUNDS_MAX: u64 = 12;
 /// Bytes of entries in one batch for the log.
 pub const LOG_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Bytes of committed entries that are being applied at once.
 pub const APPLY_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Bytes of recent entries that the consensus core keeps in memory.
 pub const LOG_MEMORY_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// The same on a leader while a follower is away or behind, if the store is at least
+/// [`STORE_BYTES_PER_MISSED_BYTE`] times as large. Otherwise a snapshot costs little.
+pub const LOG_MISSED_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// See [`LOG_MISSED_BYTES_MAX`].
+pub const STORE_BYTES_PER_MISSED_BYTE: u64 = 4;
 /// The same on a leader while a follower receives a snapshot and the entries after it.
 pub const LOG_CATCH_UP_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// The same while entries wait for the applier. Beyond it a member takes no more from its peers.
+pub const LOG_UNAPPLIED_BYTES_MAX: u64 = LOG_CATCH_UP_BYTES_MAX;
 
 /// Applied batches that wait for a worker to complete their waiters and free their requests. The applier
 /// does that itself for further ones.
@@ -49,6 +58,9 @@ pub const SNAPSHOT_CATCHUP_ENTRIES: u64 = 5_000;
 
 /// Part of the request timeout that does not depend on the election timeout.
 pub const REQUEST_TIMEOUT_BASE_MS: u64 = 5_000;
+/// How long writes that were forwarded to a failed leader are still awaited once an entry of the next is applied.
+/// One that has only stepped down passes them on.
+pub const STRANDED_PROPOSAL_MS: u64 = 300;
 
 /// Encoded bytes of entries in one Raft message.
 pub const RAFT_MESSAGE_BYTES_MAX: u64 = 1024 * 1024;
@@ -416,6 +428,8 @@ pub const STORE_LAG_WAIT_BYTES_PER_MS: u64 = 10;
 pub const STORE_LAG_WAIT_MS_MAX: u64 = 3_000;
 /// Such bytes from which on the log waits too, for as long as it takes.
 pub const STORE_LAG_BYTES_MAX: u64 = 512 * 1024 * 1024;
+/// Bytes of the files that one rewrite replaces.
+pub const STORE_REWRITE_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// Bytes that the store reads and writes per second to rewrite files under load, when little can be
 /// gained.
 pub const STORE_REWRITE_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;

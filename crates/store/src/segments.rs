@@ -31,7 +31,7 @@ use crate::segment::{Segment, SegmentBuilder};
 use crate::view::{Placed, View};
 use crate::{ReadError, Records, Rev, StoreSize};
 use bytes::{Bytes, BytesMut};
-use garbage::HURRY_SHARE;
+use garbage::{HURRY_SHARE, HalfEmpty};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ const LARGE_SEGMENT_BYTES: usize = 32 * 1024;
 pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 
 /// The released records of one sealed segment.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Released {
     /// One bit per record; empty while none is released.
     bits: Vec<u64>,
@@ -76,10 +76,10 @@ impl Released {
 }
 
 /// What the store remembers of a running job.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug, Default)]
 struct Begun {
-    /// Releases that no durable index will name once the job is done.
-    droppable: u64,
+    /// If it writes an index: what that does not name, as `droppable` and `half_empty`.
+    unnamed: Option<(u64, HalfEmpty)>,
     /// Records that its index includes and the previous one does not.
     behind_index: u64,
 }
@@ -108,6 +108,8 @@ pub struct Store {
     /// Records released so far, and how many of them the durable index no longer names.
     releases: u64,
     droppable: u64,
+    /// Some of the latter, which can be dropped although more were released since.
+    half_empty: HalfEmpty,
     job: Option<Begun>,
     appended_since_index: u64,
     /// The files of another store that the first flush of this one replaces.
@@ -187,6 +189,7 @@ impl Store {
             },
             releases: 0,
             droppable: 0,
+            half_empty: HalfEmpty::new(),
             job: None,
             appended_since_index: 0,
             superseded: None,
@@ -378,14 +381,11 @@ impl Store {
         self.seal_tail();
         self.job = Some(if sides.index.is_some() {
             Begun {
-                droppable: self.releases,
+                unnamed: Some((self.releases, self.half_empty_files())),
                 behind_index: std::mem::take(&mut self.appended_since_index),
             }
         } else {
-            Begun {
-                droppable: self.droppable,
-                behind_index: 0,
-            }
+            Begun::default()
         });
         let unflushed = self.stored..self.list.sealed.len();
         let mut at = unflushed.start;
@@ -462,7 +462,7 @@ impl Store {
     }
 
     /// Starts a rewrite of the files with the most released records. `None` if there is too little
-    /// to gain, or if the durable index may still name some of the records.
+    /// to gain from those that the durable index no longer names.
     pub fn rewrite(&mut self) -> Option<Job> {
         if self.job.is_some() {
             return None;
@@ -471,7 +471,9 @@ impl Store {
             return Some(self.begin_rewrite(number..number + 1, Vec::new()));
         }
         if self.droppable < self.releases {
-            return None;
+            let range = self.half_empty_range()?;
+            let left_out = range.clone().map(|at| Some(self.unnamed(at)?.bits.clone()));
+            return Some(self.begin_rewrite(range, left_out.collect::<Option<_>>()?));
         }
         let range = self.rewrite_range()?;
         let released = self.released[range.clone()].iter();
@@ -494,10 +496,7 @@ impl Store {
     /// Starts a rewrite. `left_out` may be empty.
     fn begin_rewrite(&mut self, range: Range<usize>, left_out: Vec<Vec<u64>>) -> Job {
         let segments = segments_of(&self.list.sealed[range.clone()]);
-        self.job = Some(Begun {
-            droppable: self.droppable,
-            behind_index: 0,
-        });
+        self.job = Some(Begun::default());
         let source = Source { segments, left_out };
         let manifest = self.manifest.clone();
         let newest = source
@@ -518,10 +517,7 @@ impl Store {
         let pass = pass.unwrap_or_else(|| Pass::begin(&self.manifest));
         let segment = |at: usize| Arc::clone(&self.list.sealed[at].segment);
         let step = pass.next(&self.dir, &self.manifest, segment)?;
-        self.job = Some(Begun {
-            droppable: self.droppable,
-            behind_index: 0,
-        });
+        self.job = Some(Begun::default());
         Some(step)
     }
 
@@ -564,7 +560,9 @@ impl Store {
     /// # Panics
     /// If a record is missing in the new files: continuing would lose it.
     pub fn finished(&mut self, done: Done) {
-        self.droppable = self.end_job().droppable;
+        if let Some(unnamed) = self.end_job().unnamed {
+            (self.droppable, self.half_empty) = unnamed;
+        }
         let Done {
             replaced,
             segments,
@@ -575,6 +573,14 @@ impl Store {
         } = done;
         let mut new: Vec<Released> = segments.iter().map(|_| Released::default()).collect();
         self.carry_over(&replaced, &segments, &mut new);
+        for meta in self
+            .manifest
+            .segments
+            .get(replaced.clone())
+            .unwrap_or_default()
+        {
+            self.half_empty.remove(&meta.id);
+        }
         let was_stored = replaced.start.max(self.stored.min(replaced.end)) - replaced.start;
         self.stored = self.stored - was_stored + segments.len();
         let before: u64 = self.list.sealed[replaced.clone()]

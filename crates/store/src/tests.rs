@@ -302,6 +302,38 @@ fn what_was_released_after_the_index_stays_until_there_is_another() {
 }
 
 #[test]
+fn endless_releases_do_not_keep_files_from_being_rewritten() {
+    let mut world = World::new(14);
+    for round in 0..40 {
+        world.append(50);
+        let job = world.flush_job(round % 2 == 0);
+        world.release(3);
+        match round % 10 {
+            6 => world.store.given_up(),
+            _ => run(job, &mut world.store, &mut world.disk),
+        }
+        world.rewrite();
+        world.check();
+        // This fails if the index names a record that was left out.
+        reopen(&world.disk).expect("a store");
+    }
+    let size = world.store.size();
+    assert!(size.total_bytes < 4 * size.live_bytes, "{size:?}");
+}
+
+#[test]
+fn empty_files_go_in_one_rewrite() {
+    let mut world = World::new(15);
+    for _ in 0..5 {
+        world.append(20);
+        world.flush(false);
+    }
+    world.release(1);
+    world.flush(true);
+    assert_eq!((world.rewrite(), world.store.size().total_bytes), (1, 0));
+}
+
+#[test]
 fn releases_during_a_job_are_carried_over() {
     let mut world = World::new(13);
     world.append(300);

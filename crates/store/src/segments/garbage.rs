@@ -1,10 +1,10 @@
 //! Chooses the files for a rewrite. It must not know whether one may run.
 
-use super::{FILE_BYTES, Store, joinable};
+use super::{FILE_BYTES, FileId, Released, Store, joinable};
+use std::collections::BTreeMap;
 use std::ops::Range;
+use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
 
-/// Maximum bytes read by one rewrite.
-const REWRITE_BYTES_MAX: u64 = 4 * FILE_BYTES;
 /// Files below this size are small, and neighbouring ones may be merged.
 const SMALL_FILE_BYTES: u64 = FILE_BYTES / 4;
 /// The number of small neighbours that are merged.
@@ -17,7 +17,33 @@ const MANY_FILES: usize = if cfg!(test) { 8 } else { 100 };
 const SHARE: u64 = 8;
 pub(super) const HURRY_SHARE: u64 = 64;
 
+/// The files of which at least half was released when an index was begun, with those records.
+pub(super) type HalfEmpty = BTreeMap<FileId, Released>;
+
 impl Store {
+    pub(super) fn half_empty_files(&self) -> HalfEmpty {
+        let files =
+            (0..self.stored).filter(|at| self.share(*at, self.released[*at].bytes) >= 500_000);
+        files
+            .map(|at| (self.manifest.segments[at].id, self.released[at].clone()))
+            .collect()
+    }
+
+    /// What the durable index does not name of a file, if that is at least half.
+    pub(super) fn unnamed(&self, at: usize) -> Option<&Released> {
+        self.half_empty.get(&self.manifest.segments[at].id)
+    }
+
+    /// The run that is most worth a rewrite while the durable index names some released records. With
+    /// frequent compactions it always does.
+    pub(super) fn half_empty_range(&self) -> Option<Range<usize>> {
+        if self.half_empty.is_empty() || !self.has_share(SHARE) {
+            return None;
+        }
+        let range = self.worst_run(1, |at| self.unnamed(at).map_or(0, |some| some.bytes))?;
+        (!range.is_empty()).then_some(range)
+    }
+
     /// The run of neighbouring files that is most worth a rewrite.
     pub(super) fn rewrite_range(&self) -> Option<Range<usize>> {
         self.wasteful().or_else(|| self.small())
@@ -26,22 +52,32 @@ impl Store {
     /// The files with the most released records, once these are an eighth of all bytes, or less if
     /// a client waits for space.
     pub(super) fn wasteful(&self) -> Option<Range<usize>> {
-        let bytes = self.files.total_bytes;
-        let gone = bytes - self.files.live_bytes;
         let worth_share = if self.hurry { HURRY_SHARE } else { SHARE };
-        if gone == 0 || gone * worth_share < bytes {
-            return None;
-        }
-        let share = |at: &usize| {
-            let bytes = self.list.sealed[*at].segment.bytes().max(1);
-            (self.released[*at].bytes as u128 * 1_000_000 / u128::from(bytes)) as u64
-        };
-        let readable = |at: &usize| !self.list.sealed[*at].segment.has_damaged();
-        let worst = (0..self.stored).filter(readable).max_by_key(share)?;
         // A little less than the minimum share of the worst file.
         let least = 800_000 / worth_share;
-        let worth = |at: usize| share(&at) >= least && readable(&at);
-        Some(self.grow(worst, worth))
+        self.has_share(worth_share)
+            .then(|| self.worst_run(least, |at| self.released[at].bytes))?
+    }
+
+    /// Whether one part in `share` of all files is released.
+    fn has_share(&self, share: u64) -> bool {
+        let gone = self.files.total_bytes - self.files.live_bytes;
+        gone > 0 && gone * share >= self.files.total_bytes
+    }
+
+    /// So many bytes, in millionths of a file.
+    fn share(&self, at: usize, bytes: u64) -> u64 {
+        let all = self.list.sealed[at].segment.bytes().max(1);
+        (u128::from(bytes) * 1_000_000 / u128::from(all)) as u64
+    }
+
+    /// The file with the largest share of bytes that are `gone`, and those after it with the `least` share.
+    fn worst_run(&self, least: u64, gone: impl Fn(usize) -> u64) -> Option<Range<usize>> {
+        let share = |at: &usize| self.share(*at, gone(*at));
+        let readable = |at: &usize| !self.list.sealed[*at].segment.has_damaged();
+        // The first of equal ones, so that empty files go together.
+        let worst = (0..self.stored).rev().filter(readable).max_by_key(share)?;
+        Some(self.grow(worst, &gone, |at| share(&at) >= least && readable(&at)))
     }
 
     /// The newest small files, once there are many files and enough small neighbours.
@@ -56,20 +92,25 @@ impl Store {
             start -= 1;
         }
         let enough = self.stored - start >= SMALL_FILES;
-        let range = enough.then(|| self.grow(start, |_| true))?;
+        let range = enough.then(|| self.grow(start, |at| self.released[at].bytes, |_| true))?;
         (range.len() >= SMALL_FILES / 2).then_some(range)
     }
 
     /// The run of files from `at` on that are worth rewriting and fit into one.
-    fn grow(&self, at: usize, worth: impl Fn(usize) -> bool) -> Range<usize> {
+    fn grow(
+        &self,
+        at: usize,
+        gone: impl Fn(usize) -> u64,
+        worth: impl Fn(usize) -> bool,
+    ) -> Range<usize> {
         let (mut read, mut kept) = (0, 0);
         let mut range = at..at;
         while range.end < self.stored && worth(range.end) {
             let segment = &self.list.sealed[range.end].segment;
             read += segment.bytes();
-            kept += segment.bytes() - self.released[range.end].bytes;
+            kept += segment.bytes() - gone(range.end);
             let fits = range.is_empty()
-                || (read <= REWRITE_BYTES_MAX
+                || (read <= STORE_REWRITE_BYTES_MAX
                     && kept <= self.file_bytes
                     && joinable(&self.list.sealed[range.start..=range.end]));
             if !fits {
