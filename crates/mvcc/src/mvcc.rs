@@ -144,7 +144,8 @@ impl Mvcc {
         if at > self.revision {
             return Err(MvccError::FutureRevision);
         }
-        self.maintenance.schedule(at, self.compacted);
+        self.maintenance
+            .schedule(at, self.compacted, self.added_entries());
         self.compacted = at;
         self.unpublished = true;
         Ok(())

@@ -359,6 +359,18 @@ impl State {
         self.mvcc.step_maintenance(budget_entries)
     }
 
+    /// See [`Mvcc::added_entries`].
+    #[must_use]
+    pub fn added_entries(&self) -> u64 {
+        self.mvcc.added_entries()
+    }
+
+    /// See [`Mvcc::maintenance_budget`].
+    #[must_use]
+    pub fn maintenance_budget(&self, new_entries: u64) -> usize {
+        self.mvcc.maintenance_budget(new_entries)
+    }
+
     /// Whether a compaction still has physical work left.
     #[must_use]
     pub fn compaction_pending(&self) -> bool {

@@ -72,7 +72,7 @@ impl Mvcc {
         };
         let mut mvcc = Mvcc::from_parts(tree, store, revision, compacted);
         if compacted > head.compacted {
-            mvcc.maintenance.resume(compacted);
+            mvcc.maintenance.resume(compacted, mvcc.added_entries());
         }
         mvcc.publish(cut.applied, cut.term);
         Ok(mvcc)
