@@ -1,42 +1,43 @@
 //! Linearizable reads that wait for a ReadIndex round.
 //!
-//! Reads that arrive while a round is under way share the next one, so a single request to the core
-//! serves all of them. A read only joins a round that has not been sent yet, so the confirmed index
-//! is at least the commit index at its arrival. Ids of rounds are never reused, not even across
+//! A single request to the core serves all reads that have arrived before it, so the confirmed index
+//! is at least the commit index at their arrival. Ids of rounds are never reused, not even across
 //! retries (etcd #20418), and a confirmation with an unknown id is dropped.
+//!
+//! Rounds overlap, or a read would first wait for the rest of another's round trip. The next is sent when
+//! its reads are a certain share of those under way. That spaces rounds evenly at any rate and distance,
+//! without a clock.
 
 use crate::messages::{Notice, Outputs};
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::ops::Range;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, limits};
 use tenet_proto::ApiError;
 
 /// Ticks after which a round is sent again under a new id (etcd: 500 ms).
 const RETRY_TICKS: u64 = 5;
+/// Reads under way for each that the next round must have. About so many rounds are sent in a round trip.
+const SENT_READS_PER_UNSENT: usize = 4;
 
 #[derive(Debug)]
 struct Waiting<W> {
     waiter: W,
+    /// The first round that is sent after its arrival. That or any later one confirms it.
+    round: u64,
     deadline_tick: u64,
 }
 
-#[derive(Debug)]
-struct Round<W> {
-    /// All ids under which this round was sent; any of them confirms it.
-    ids: Vec<u64>,
-    asked_tick: u64,
-    reads: Vec<Waiting<W>>,
-}
-
-/// The reads that wait, by round.
+/// The reads that wait, and their rounds.
 #[derive(Debug)]
 pub(crate) struct ReadRounds<W> {
-    /// Reads that join the next round.
-    next: VecDeque<Waiting<W>>,
-    /// The round that was sent and is not confirmed yet.
-    asked: Option<Round<W>>,
-    next_id: u64,
+    /// In the order of their arrival.
+    reads: VecDeque<Waiting<W>>,
+    /// The ids of the rounds that are under way. The end is the next id.
+    sent: Range<u64>,
+    /// When those last made progress, or were retried.
+    since_tick: u64,
     tick: u64,
 }
 
@@ -45,30 +46,27 @@ impl<W> ReadRounds<W> {
     /// confirms nothing.
     pub(crate) fn new(first_id: u64) -> Self {
         ReadRounds {
-            next: VecDeque::new(),
-            asked: None,
-            next_id: first_id,
+            reads: VecDeque::new(),
+            sent: first_id..first_id,
+            since_tick: 0,
             tick: 0,
         }
     }
 
     pub(crate) fn push(&mut self, waiter: W, deadline_tick: u64, out: &mut Outputs<W>) {
-        if planted(Incident::ReadJoinsLate)
-            && let Some(round) = &mut self.asked
-        {
-            round.reads.push(Waiting {
-                waiter,
-                deadline_tick,
-            });
-        } else if self.next.len() >= limits::READ_QUEUE_MAX {
-            out.answers
-                .push((waiter, Err(ApiError::RequestTooManyRequests)));
-        } else {
-            self.next.push_back(Waiting {
-                waiter,
-                deadline_tick,
-            });
+        if self.reads.len() >= limits::READ_QUEUE_MAX {
+            let error = ApiError::RequestTooManyRequests;
+            return out.answers.push((waiter, Err(error)));
         }
+        let round = match planted(Incident::ReadJoinsLate) {
+            true => self.sent.start,
+            false => self.sent.end,
+        };
+        self.reads.push_back(Waiting {
+            waiter,
+            round,
+            deadline_tick,
+        });
     }
 
     /// The context of the request to the core, if a round should be sent now.
@@ -77,87 +75,77 @@ impl<W> ReadRounds<W> {
         leader_known: bool,
         notices: &mut Vec<Notice>,
     ) -> Option<Bytes> {
-        if !leader_known {
+        if !leader_known || self.reads.is_empty() {
             return None;
         }
-        match &mut self.asked {
-            Some(round) if self.tick < round.asked_tick + RETRY_TICKS => None,
-            Some(round) => {
-                let id = self.next_id;
-                round.ids.push(id);
-                notices.push(Notice::ReadIndexRetried);
-                round.asked_tick = self.tick;
-                self.next_id += 1;
-                Some(context(id))
-            }
-            None if self.next.is_empty() => None,
-            None => {
-                let id = self.next_id;
-                self.next_id += 1;
-                let reads = self.next.drain(..).collect();
-                self.asked = Some(Round {
-                    ids: vec![id],
-                    asked_tick: self.tick,
-                    reads,
-                });
-                Some(context(id))
-            }
+        if self.sent.is_empty() {
+            self.since_tick = self.tick;
+        } else if self.tick >= self.since_tick + RETRY_TICKS {
+            self.since_tick = self.tick;
+            notices.push(Notice::ReadIndexRetried);
+        } else if !self.is_worth_another_round() {
+            return None;
         }
+        self.sent.end += 1;
+        Some(context(self.sent.end - 1))
+    }
+
+    fn is_worth_another_round(&self) -> bool {
+        let sent = self.served_by(self.sent.end - 1);
+        (self.reads.len() - sent) * SENT_READS_PER_UNSENT >= sent
+            && self.sent.end - self.sent.start < limits::READ_ROUNDS_MAX
+    }
+
+    /// How many reads had arrived when a round was sent.
+    fn served_by(&self, id: u64) -> usize {
+        self.reads.partition_point(|read| read.round <= id)
     }
 
     /// The core has confirmed `index` for the round with the context `bytes`.
     pub(crate) fn confirmed(&mut self, bytes: &[u8], index: Index, out: &mut Outputs<W>) {
-        let Ok(id) = bytes.try_into().map(u64::from_be_bytes) else {
+        let id = bytes.try_into().map(u64::from_be_bytes).ok();
+        let Some(id) = id.filter(|id| self.sent.contains(id)) else {
             return;
         };
-        if self
-            .asked
-            .as_ref()
-            .is_some_and(|round| round.ids.contains(&id))
-        {
-            let round = self.asked.take().expect("just seen");
-            out.reads
-                .push((index, round.reads.into_iter().map(|r| r.waiter).collect()));
-        }
+        (self.sent.start, self.since_tick) = (id + 1, self.tick);
+        let served = self.reads.drain(..self.served_by(id));
+        out.reads
+            .push((index, served.map(|read| read.waiter).collect()));
+        self.forget_unneeded_rounds();
     }
 
-    /// Puts the reads of the current round into the next one: a new leader may not answer what the
+    /// Makes all reads wait for the next round: a new leader may not answer what the
     /// old one was asked. etcd fails them instead.
     pub(crate) fn leader_changed(&mut self) {
-        for read in self.asked.take().into_iter().flat_map(|r| r.reads).rev() {
-            self.next.push_front(read);
-        }
+        self.sent.start = self.sent.end;
     }
 
     pub(crate) fn tick(&mut self, now: u64, out: &mut Outputs<W>) {
         self.tick = now;
-        let timeout = |r: Waiting<W>| (r.waiter, Err(ApiError::Timeout));
-        while self.next.front().is_some_and(|r| r.deadline_tick <= now) {
-            out.answers.extend(self.next.pop_front().map(timeout));
-        }
-        if let Some(round) = &mut self.asked {
-            let expired = round.reads.extract_if(.., |r| r.deadline_tick <= now);
-            out.answers.extend(expired.map(timeout));
-            if round.reads.is_empty() {
-                self.asked = None;
-            }
-        }
+        let late = self.reads.partition_point(|read| read.deadline_tick <= now);
+        self.fail_first(late, ApiError::Timeout, out);
     }
 
     pub(crate) fn fail_all(&mut self, error: ApiError, out: &mut Outputs<W>) {
-        let asked = self
-            .asked
-            .take()
-            .map(|round| round.reads)
-            .unwrap_or_default();
-        let all = asked.into_iter().chain(self.next.drain(..));
-        out.answers.extend(all.map(|r| (r.waiter, Err(error))));
+        self.fail_first(self.reads.len(), error, out);
+    }
+
+    fn fail_first(&mut self, count: usize, error: ApiError, out: &mut Outputs<W>) {
+        let failed = self.reads.drain(..count);
+        out.answers
+            .extend(failed.map(|read| (read.waiter, Err(error))));
+        self.forget_unneeded_rounds();
+    }
+
+    fn forget_unneeded_rounds(&mut self) {
+        let needed = self.reads.front().map_or(self.sent.end, |read| read.round);
+        self.sent.start = self.sent.start.max(needed);
     }
 
     /// Whether no read waits.
     #[cfg(test)]
     fn is_idle(&self) -> bool {
-        self.next.is_empty() && self.asked.is_none()
+        self.reads.is_empty() && self.sent.is_empty()
     }
 }
 
@@ -184,11 +172,6 @@ mod tests {
         rounds.push("a", 70, &mut out);
         assert_eq!(rounds.next_round(true, &mut Vec::new()), Some(context(9)));
         rounds.push("b", 70, &mut out);
-        assert_eq!(
-            rounds.next_round(true, &mut Vec::new()),
-            None,
-            "one round at a time"
-        );
         rounds.confirmed(&9u64.to_be_bytes(), Index(5), &mut out);
         assert_eq!(out.reads, vec![(Index(5), vec!["a"])]);
         assert_eq!(
@@ -198,6 +181,60 @@ mod tests {
         );
         rounds.confirmed(&9u64.to_be_bytes(), Index(6), &mut out);
         assert_eq!(out.reads.len(), 1, "an id confirms once");
+    }
+
+    /// Reads arrive at each of 2,000 steps, and a round takes 100. Every `lost`-th gets no response.
+    /// Returns the mean steps that a read waits, and the rounds in a round trip.
+    fn steady(reads_per_step: usize, lost: u64) -> (u64, u64) {
+        let (mut rounds, mut out) = (ReadRounds::new(0), Outputs::default());
+        let (mut sent, mut waits) = (VecDeque::new(), Vec::new());
+        for now in 0..2_000u64 {
+            (0..reads_per_step).for_each(|_| rounds.push(now, 1, &mut out));
+            let round = rounds.next_round(true, &mut Vec::new());
+            sent.push_back(round.filter(|_| !rounds.sent.end.is_multiple_of(lost)));
+            if now >= 100
+                && let Some(Some(context)) = sent.pop_front()
+            {
+                rounds.confirmed(&context, Index(1), &mut out);
+            }
+            let served = out.reads.drain(..).flat_map(|(_, reads)| reads);
+            waits.extend(served.map(|arrival| now - arrival));
+        }
+        assert!(waits.iter().all(|steps| *steps >= 100), "a stale index");
+        assert!(waits.len() > 1_800 * reads_per_step);
+        (
+            waits.iter().sum::<u64>() / waits.len() as u64,
+            rounds.sent.end / 20,
+        )
+    }
+
+    #[test]
+    fn at_any_rate_a_few_rounds_overlap_so_that_a_read_takes_about_one_round_trip() {
+        for reads_per_step in [1, 50] {
+            let (steps, rounds) = steady(reads_per_step, u64::MAX);
+            assert!(steps < 120 && rounds <= 6, "{steps} {rounds}");
+        }
+    }
+
+    #[test]
+    fn the_next_round_serves_the_reads_of_one_that_is_lost() {
+        assert!(steady(1, 3).0 < 130);
+    }
+
+    #[test]
+    fn rounds_that_get_no_response_have_a_limit() {
+        let (mut rounds, mut out) = (ReadRounds::new(0), Outputs::default());
+        for _ in 0..=limits::READ_QUEUE_MAX {
+            rounds.push("read", 70, &mut out);
+            rounds.next_round(true, &mut Vec::new());
+        }
+        assert_eq!(rounds.sent.end, limits::READ_ROUNDS_MAX);
+        assert_eq!(
+            texts(&out.answers),
+            [("read", "etcdserver: too many requests")]
+        );
+        rounds.tick(70, &mut out);
+        assert!(rounds.is_idle());
     }
 
     #[test]
