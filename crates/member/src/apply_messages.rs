@@ -5,7 +5,7 @@ use crate::auth_info::AuthInfo;
 use crate::keeper::{Abandoned, StoreJob};
 use crate::messages::{Awaited, Committed, Input};
 use crate::space::SpaceReport;
-use tenet_base::{Index, LeaseId, Revision};
+use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_proto::raftpb::ConfState;
 use tenet_state::{Access, Fatal, State};
 use tenet_store::{Done, Scrubbed};
@@ -15,6 +15,8 @@ use tenet_store::{Done, Scrubbed};
 pub enum ApplyInput<W> {
     /// Proposals to be found by their request id. They arrive before their entries.
     Awaited(Vec<Awaited<W>>),
+    /// The proposals that are awaited by now went to a leader that has failed before this term.
+    Stranded(Term),
     /// Committed entries, contiguous with the previous ones.
     Committed(Committed<W>),
     /// Makes the state of a snapshot durable.

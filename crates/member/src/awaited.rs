@@ -2,12 +2,14 @@
 //!
 //! Ids are unique, also between members and between runs of one member. A forwarded proposal may be
 //! lost with its message, so each waiter has a deadline on the applier's clock.
+//! It is earlier if the leader has failed: what that has logged is applied before the next term, or never.
 //!
 //! Invariant: each waiter is returned once, with its entry or at its deadline.
 
 use crate::messages::Awaited;
 use crate::progress::Permit;
 use std::collections::{BTreeMap, VecDeque};
+use tenet_base::{Term, limits};
 
 /// A waiter and the admission of its proposal.
 #[derive(Debug)]
@@ -22,8 +24,19 @@ pub(crate) struct AwaitedProposals<W> {
     by_id: BTreeMap<u64, Pending<W>>,
     /// Deadlines and ids in order of arrival. Ids that were taken are skipped.
     deadlines: VecDeque<(u64, u64)>,
+    stranded: Option<Stranded>,
     timeout_ms: u64,
     now_ms: u64,
+}
+
+/// The proposals that were awaited when a failed leader was replaced.
+#[derive(Debug)]
+struct Stranded {
+    ids: Vec<u64>,
+    /// The term of its successor.
+    term: Term,
+    /// Known once an entry of that term is applied.
+    deadline_ms: Option<u64>,
 }
 
 impl<W> AwaitedProposals<W> {
@@ -32,6 +45,7 @@ impl<W> AwaitedProposals<W> {
         AwaitedProposals {
             by_id: BTreeMap::new(),
             deadlines: VecDeque::new(),
+            stranded: None,
             timeout_ms,
             now_ms: 0,
         }
@@ -57,6 +71,29 @@ impl<W> AwaitedProposals<W> {
             self.deadlines.pop_front();
         }
         Some(pending)
+    }
+
+    /// Notes that all proposals so far went to a leader that has failed before `term`.
+    pub(crate) fn strand(&mut self, term: Term) {
+        self.stranded = Some(Stranded {
+            ids: self.by_id.keys().copied().collect(),
+            term,
+            deadline_ms: None,
+        });
+    }
+
+    /// Takes the stranded waiters whose time is over. `applied` is the term of the last applied entry.
+    pub(crate) fn expire_stranded(&mut self, applied: Term) -> Vec<Pending<W>> {
+        let deadline_ms = self.now_ms + limits::STRANDED_PROPOSAL_MS;
+        let is_over = |some: &mut Stranded| {
+            some.term <= applied && *some.deadline_ms.get_or_insert(deadline_ms) <= self.now_ms
+        };
+        let ids = self
+            .stranded
+            .take_if(is_over)
+            .into_iter()
+            .flat_map(|some| some.ids);
+        ids.filter_map(|id| self.take(id)).collect()
     }
 
     /// Sets the time and takes the waiters whose deadline has passed.
@@ -98,6 +135,22 @@ mod tests {
         assert_eq!(awaited.expire(1_100).len(), 2, "1 and 3 time out");
         assert_eq!(awaited.deadlines.len(), 1);
         assert_eq!(awaited.expire(9_999).len(), 1);
+    }
+
+    #[test]
+    fn stranded_waiters_end_soon_after_the_next_term_is_applied_and_later_ones_stay() {
+        let mut awaited = AwaitedProposals::new(7_000);
+        (1..=3).for_each(|id| awaited.add(proposal(id)));
+        awaited.strand(Term(3));
+        awaited.add(proposal(4));
+        assert!(awaited.take(1).is_some());
+        let end_ms = 2_000 + limits::STRANDED_PROPOSAL_MS;
+        for (now_ms, term, ended) in [(0, 2, 0), (2_000, 3, 0), (end_ms - 1, 3, 0), (end_ms, 3, 2)]
+        {
+            assert!(awaited.expire(now_ms).is_empty());
+            assert_eq!(awaited.expire_stranded(Term(term)).len(), ended);
+        }
+        assert!(awaited.take(4).is_some());
     }
 
     #[test]

@@ -119,6 +119,8 @@ impl<W> From<Proposal<W>> for Awaited<W> {
 pub struct Outputs<W> {
     /// For the log writer, in order.
     pub appends: Vec<LogAppend>,
+    /// For the applier: the leader of this term replaces one that has failed.
+    pub stranded_before: Option<Term>,
     /// For the applier, to be delivered before `messages` are sent.
     pub awaited: Vec<Awaited<W>>,
     /// For the applier, in order.
@@ -160,8 +162,10 @@ impl<W> Outputs<W> {
             .reads
             .drain(..)
             .map(|(index, who)| ApplyInput::Reads(index, who));
-        awaited
+        let stranded = self.stranded_before.take().map(ApplyInput::Stranded);
+        stranded
             .into_iter()
+            .chain(awaited)
             .chain(install)
             .chain(switch)
             .chain(configured)
@@ -175,6 +179,7 @@ impl<W> Default for Outputs<W> {
     fn default() -> Self {
         Outputs {
             appends: Vec::new(),
+            stranded_before: None,
             awaited: Vec::new(),
             committed: Vec::new(),
             conf_states: Vec::new(),
@@ -229,6 +234,8 @@ pub enum Notice {
     DiskAnswers,
     /// The entries that a follower needs after its snapshot are too many to be kept.
     TooFarBehind(MemberId),
+    /// So many entries wait for the applier that this member takes no more from its peers.
+    ApplierFarBehind,
     /// A ReadIndex round was not confirmed in time and is sent again.
     ReadIndexRetried,
 }

@@ -34,6 +34,7 @@ pub struct Progress {
     damage_seen: AtomicBool,
     /// Bytes per second that a rewrite may read and write.
     rewrite_rate: AtomicU64,
+    store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
     proposal_bytes: AtomicUsize,
@@ -101,6 +102,15 @@ impl Progress {
     /// Whether the file system has so little space left that writes are rejected.
     pub fn is_space_low(&self) -> bool {
         self.space_low.load(Ordering::Acquire)
+    }
+
+    /// About the size of a snapshot.
+    pub(crate) fn store_bytes(&self) -> u64 {
+        self.store_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_store_bytes(&self, bytes: u64) {
+        self.store_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Bytes per second that a rewrite of files may read and write.

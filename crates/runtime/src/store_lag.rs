@@ -20,6 +20,8 @@ use tokio::sync::Notify;
 
 /// Bytes that a job moves for each that the log may write beyond the limit. With one, the lag would not shrink.
 const MOVED_BYTES_PER_LOGGED: u64 = 2;
+/// A rewrite has to move so many times more: it shortens no lag, and several may run between two flushes.
+const REWRITE_FACTOR: u64 = 8;
 /// The least time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -107,10 +109,10 @@ impl StoreLag {
     }
 
     /// Notes the bytes that the job has written and read so far.
-    pub(crate) fn set_moved_bytes(&self, bytes: u64) {
+    pub(crate) fn set_moved_bytes(&self, bytes: u64, is_rewrite: bool) {
         let mut account = self.account.lock();
         if let Some(job) = &mut account.job {
-            job.moved_bytes = bytes;
+            job.moved_bytes = bytes / if is_rewrite { REWRITE_FACTOR } else { 1 };
         }
         self.announce(&mut account);
     }
@@ -163,11 +165,28 @@ mod tests {
             lag.begin_job();
             log_all(&lag);
             for step in 1..=flushed_bytes / (2 * MIB) {
-                lag.set_moved_bytes(step * 2 * MIB);
+                lag.set_moved_bytes(step * 2 * MIB, false);
                 assert_eq!(log_all(&lag), MIB);
             }
             assert!(unflushed_bytes() <= STORE_LAG_BYTES * 3 / 2 + STORE_FLUSH_BYTES);
             lag.end_job(true);
+        }
+    }
+
+    #[test]
+    fn the_lag_stays_bounded_with_the_longest_rewrites_between_flushes() {
+        let lag = StoreLag::default();
+        let run = |moved_bytes, is_rewrite| {
+            lag.begin_job();
+            lag.set_moved_bytes(moved_bytes, is_rewrite);
+            log_all(&lag);
+            lag.end_job(!is_rewrite);
+        };
+        for _ in 0..50 {
+            let bytes = lag.account.lock().unflushed_bytes;
+            assert!(bytes < 2 * STORE_LAG_BYTES, "{bytes}");
+            run(bytes, false);
+            (0..bytes.div_ceil(64 * MIB)).for_each(|_| run(160 * MIB, true));
         }
     }
 
@@ -198,7 +217,7 @@ mod tests {
         assert_eq!(waited_ms(MIB).await, STORE_LAG_WAIT_MS_MAX.into());
         let step = async {
             tokio::time::sleep(Duration::from_millis(700)).await;
-            lag.set_moved_bytes(4 * MIB);
+            lag.set_moved_bytes(4 * MIB, false);
         };
         assert_eq!(
             tokio::join!(waited_ms(500), waited_ms(MIB), step),

@@ -82,9 +82,8 @@ impl StoreThread<'_> {
             if result.is_some() {
                 return result;
             }
-            self.mailboxes
-                .store_lag
-                .set_moved_bytes(self.keeper.moved_bytes());
+            let lag = &self.mailboxes.store_lag;
+            lag.set_moved_bytes(self.keeper.moved_bytes(), is_rewrite);
             if is_rewrite {
                 self.throttle(begin, step);
                 if self.mailboxes.is_stopping() {

@@ -88,9 +88,11 @@ impl Mailboxes {
         }
     }
 
-    /// Sends a request to the consensus thread, without waking it while the log is syncing.
+    /// Sends a request to the consensus thread. A write does not wake it while the log is syncing.
     pub(crate) fn request(&self, input: Input<TaskWaiter>) {
-        let will_wake = || self.syncing.load(Ordering::SeqCst) || self.late_wake.plan();
+        let needs_log = !matches!(input, Input::Read(_));
+        let will_wake =
+            || (needs_log && self.syncing.load(Ordering::SeqCst)) || self.late_wake.plan();
         self.consensus.push_quietly(input, will_wake);
     }
 
@@ -386,6 +388,11 @@ fn log_notice(notice: &Notice) {
             "a member catches up too slowly and needs another snapshot; check its disk and the \
              network, or write less meanwhile"
         ),
+        Notice::ApplierFarBehind => tracing::warn!(
+            "kept-bytes" = limits::LOG_UNAPPLIED_BYTES_MAX,
+            "applying is far behind the log, so this member takes no more entries from its peers; \
+             check its CPU and its earlier errors, or write less"
+        ),
         Notice::DiskAnswers => tracing::info!("WAL writes resumed"),
         Notice::ReadIndexRetried => {
             tracing::warn!("waiting for ReadIndex response took too long, retrying");
@@ -596,6 +603,21 @@ mod tests {
             tokio::task::yield_now().await;
             assert!(data.is_unique());
         }
+    }
+
+    #[test]
+    fn a_read_does_not_wait_for_a_sync() {
+        let mailboxes = Mailboxes::new();
+        mailboxes.syncing.store(true, Ordering::SeqCst);
+        let deadline = Instant::now() + Duration::from_secs(60);
+        std::thread::scope(|threads| {
+            threads.spawn(|| mailboxes.consensus.receive(&mut Vec::new(), Some(deadline)));
+            while !mailboxes.consensus.is_sleeping() {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            mailboxes.request(Input::Read(TaskWaiter::new().0));
+        });
+        assert!(Instant::now() < deadline, "nothing has woken the thread");
     }
 
     #[test]

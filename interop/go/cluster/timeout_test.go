@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -30,4 +34,38 @@ func TestAWriteLostWithTheLeaderTimesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	agree(t, c, 0, 1, 2)
+}
+
+// TestWritesWaitForTheSuccessorOfASilentLeader makes one write just after the leader is paused, which
+// is lost, and one before the election, which is not.
+func TestWritesWaitForTheSuccessorOfASilentLeader(t *testing.T) {
+	if filepath.Base(os.Getenv("SERVER")) != "tenet" {
+		t.Skip("etcd forwards both, and waits until they time out")
+	}
+	// With many ticks in a timeout, two members hardly ever campaign at once.
+	c := server.ClusterFor(t, 3, "--election-timeout", "3000", "--heartbeat-interval", "10")
+	leads := leader(t, c, 0, 1, 2)
+	put(t, c.ClientFor(t, (leads+1)%3), 1, "k")
+	kv := etcdserverpb.NewKVClient(server.RawOf(t, c.Members[(leads+1)%3]))
+	write := func(ctx context.Context) error {
+		_, err := kv.Put(ctx, &etcdserverpb.PutRequest{Key: []byte("k")})
+		return err
+	}
+	if err := syscall.Kill(c.Members[leads].ProcessID(), syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Members[leads].Kill() }()
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	lost := make(chan error, 1)
+	go func() { lost <- write(ctx) }()
+	time.Sleep(2500 * time.Millisecond)
+	if err := write(ctx); err != nil {
+		t.Fatal(err)
+	}
+	// The request's own timeout is at least 5 s after the election.
+	time.AfterFunc(4*time.Second, cancel)
+	if err := <-lost; err == nil || !strings.Contains(err.Error(), "previous leader failure") {
+		t.Errorf("the lost write ended with %v", err)
+	}
 }

@@ -5,32 +5,36 @@ use crate::apply_messages::ApplyOutputs;
 use crate::keeper::{Abandoned, StoreJob};
 use crate::pace::Pressure;
 use crate::waiter::{Outcome, Waiter};
-use tenet_base::limits;
+use tenet_base::{Index, limits};
 use tenet_store::Scrubbed;
 
 /// Index entries or segments that one step of background work visits without load.
 const MAINTENANCE_BUDGET: usize = 2_000;
-/// The same under load: at least this many,
+/// The same under load, unless it takes more to keep up with the writes.
 const MAINTENANCE_BUDGET_BUSY: usize = 250;
-/// and this many for each applied entry, so that the work ends at any rate of writes.
-const MAINTENANCE_PER_ENTRY: u64 = 4;
+/// Bytes of a flush for which one rewrite may go before the next: half of what a rewrite can free.
+const FLUSHED_BYTES_PER_REWRITE: u64 = limits::STORE_REWRITE_BYTES_MAX / 2;
 /// Pause after a step of background work under load, as a multiple of the time that it took.
 const REST_BUSY: u32 = 8;
 
 impl<W: Waiter> Applier<W> {
     /// Runs one step of the background work of compactions. Writes have priority, unless disk space
     /// is low or a client waits for the end of the work.
-    pub(super) fn maintain(&mut self, applied: u64, out: &mut ApplyOutputs<W>) {
+    /// `before` has the applied index and the added entries of the index from before the batch.
+    pub(super) fn maintain(&mut self, before: (Index, u64), out: &mut ApplyOutputs<W>) {
         if !self.state.compaction_pending() {
             return;
         }
-        let mut budget = MAINTENANCE_BUDGET;
+        let mut least = MAINTENANCE_BUDGET;
         if !self.pace.is_idle() && !self.hurries() {
-            let share = MAINTENANCE_PER_ENTRY.saturating_mul(applied);
-            budget = budget.min(MAINTENANCE_BUDGET_BUSY.max(share as usize));
-            out.rest = REST_BUSY;
+            (least, out.rest) = (MAINTENANCE_BUDGET_BUSY, REST_BUSY);
         }
-        self.state.step_maintenance(budget);
+        // The delete of a large range counts like a full transaction, or its step would be a stall.
+        let applied = self.applied.get() - before.0.get();
+        let added = self.state.added_entries().saturating_sub(before.1);
+        let new_entries = added.clamp(applied, applied * limits::TXN_OPS_MAX as u64);
+        let budget = self.state.maintenance_budget(new_entries);
+        self.state.step_maintenance(budget.max(least));
         self.state.publish();
         if !self.state.compaction_pending() {
             out.compacted = self.state.views().load().compact_revision();
@@ -101,12 +105,26 @@ impl<W: Waiter> Applier<W> {
         if self.installation.is_under_way() {
             return self.installation.next_job(&self.state);
         }
-        if self.flush_is_due() {
-            let with_index = self.state.wants_index();
-            return Some(self.flush(with_index));
-        }
         self.before = (self.flushed, 0);
+        if self.flush_is_due() {
+            return self
+                .rewrite_ahead()
+                .or_else(|| Some(self.flush(self.state.wants_index())));
+        }
         StoreJob::rewrite(&mut self.state).or_else(|| self.next_scrub())
+    }
+
+    /// A rewrite that goes before a due flush, since half of the files is garbage. While the keeper
+    /// is slower than the log a flush is always due, and the files would only grow.
+    fn rewrite_ahead(&mut self) -> Option<StoreJob> {
+        self.rewrites_ahead = self.rewrites_ahead.checked_sub(1)?;
+        let files = self.state.store().file_size();
+        (files.total_bytes > 2 * files.live_bytes).then(|| StoreJob::rewrite(&mut self.state))?
+    }
+
+    fn unflushed_record_bytes(&self) -> u64 {
+        let store = self.state.store();
+        store.size().total_bytes - store.file_size().total_bytes
     }
 
     fn next_scrub(&mut self) -> Option<StoreJob> {
@@ -127,7 +145,10 @@ impl<W: Waiter> Applier<W> {
         let store = self.state.store();
         let waited_for = store.wants_new_sides()
             || ((store.wants_index() || store.wants_flush()) && !self.state.compaction_pending());
-        self.log_bytes >= limits::STORE_FLUSH_BYTES.max(2 * tables)
+        // Records can be far longer than their entries: those of a range that is deleted, or of a put
+        // that keeps its value.
+        let record_bytes = self.unflushed_record_bytes();
+        self.log_bytes.max(record_bytes / 2) >= limits::STORE_FLUSH_BYTES.max(2 * tables)
             || (entries >= self.flush_entries && self.log_bytes >= tables)
             || waited_for
     }
@@ -136,6 +157,9 @@ impl<W: Waiter> Applier<W> {
         self.before = (self.flushed, self.log_bytes);
         self.flushed = self.applied;
         self.log_bytes = 0;
+        self.rewrites_ahead = self
+            .unflushed_record_bytes()
+            .div_ceil(FLUSHED_BYTES_PER_REWRITE);
         StoreJob::flush(&mut self.state, with_index)
     }
 

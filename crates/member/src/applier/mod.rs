@@ -110,6 +110,8 @@ pub struct Applier<W> {
     before: (Index, u64),
     /// A job was abandoned: none is started before the next report of disk space.
     jobs_wait: bool,
+    /// Rewrites that may still go before the next flush.
+    rewrites_ahead: u64,
     /// Bytes of entries applied since the last urgent report to the consensus actor.
     unreported_bytes: u64,
     failed: bool,
@@ -158,6 +160,7 @@ impl<W: Waiter> Applier<W> {
             log_bytes: 0,
             before: (applied, 0),
             jobs_wait: false,
+            rewrites_ahead: 0,
             unreported_bytes: 0,
             failed: false,
         }
@@ -166,12 +169,13 @@ impl<W: Waiter> Applier<W> {
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`. Waiters are
     /// completed during the call.
     pub fn handle(&mut self, inputs: &mut Vec<ApplyInput<W>>, out: &mut ApplyOutputs<W>) {
-        let before = self.applied;
+        let mut before = (self.applied, self.state.added_entries());
         for input in inputs.drain(..) {
             match input {
                 ApplyInput::Awaited(proposals) => {
                     proposals.into_iter().for_each(|p| self.awaited.add(p));
                 }
+                ApplyInput::Stranded(term) => self.awaited.strand(term),
                 ApplyInput::Committed(committed) => self.take(committed),
                 ApplyInput::Install(state) => {
                     self.progress.set_installing(true);
@@ -209,12 +213,13 @@ impl<W: Waiter> Applier<W> {
             && let Some(state) = self.installation.take()
         {
             self.replace_state(state, out);
+            before = (self.applied, self.state.added_entries());
             self.apply_backlog(out);
         }
         self.release_reads();
         self.answer_lease_keys();
         self.export();
-        self.maintain(self.applied.get().saturating_sub(before.get()), out);
+        self.maintain(before, out);
         out.job = self.next_job();
         out.work_left = self.state.compaction_pending();
         self.answer_settled(out.work_left);
@@ -248,6 +253,11 @@ impl<W: Waiter> Applier<W> {
         for late in self.awaited.expire(now_ms) {
             late.waiter.complete(Err(ApiError::Timeout));
         }
+        for lost in self.awaited.expire_stranded(self.state.applied().1) {
+            lost.waiter.complete(Err(ApiError::TimeoutDueToLeaderFail));
+        }
+        self.progress
+            .set_store_bytes(self.state.store().file_size().live_bytes);
         self.pace.tick(now_ms, self.applied.get());
         self.set_pace();
         // The others take a member that has published its attributes for one that has run (see

@@ -1,4 +1,4 @@
-//! Drops acknowledgements that repeat the last one.
+//! Drops acknowledgements that repeat the last one, or that would bring more entries than there is room for.
 //!
 //! A follower responds to every append message, also to one that only has a new commit index. With few
 //! clients that is a quarter of all messages, and each wakes three threads.
@@ -14,9 +14,12 @@ pub(super) struct Acks(Option<[u64; 3]>);
 
 impl Acks {
     /// Whether a message is worth sending. If so, it counts as sent.
-    pub(super) fn admit(&mut self, message: &Message) -> bool {
+    pub(super) fn admit(&mut self, message: &Message, is_overfull: bool) -> bool {
         if message.msg_type != MessageType::AppResp as i32 {
             return true;
+        }
+        if is_overfull && !message.reject {
+            return false;
         }
         // After a rejection the leader waits for the response to its probe.
         let ack = (!message.reject).then_some([message.to, message.term, message.index]);

@@ -13,7 +13,9 @@
 mod acks;
 mod appends;
 mod catching_up;
+mod leader_contact;
 mod proposals;
+mod retention;
 #[cfg(test)]
 mod tests;
 mod unfreed;
@@ -26,19 +28,15 @@ use acks::Acks;
 use appends::Appends;
 use bytes::Bytes;
 use catching_up::CatchingUp;
+use leader_contact::LeaderContact;
 use proposals::Proposals;
 use std::sync::Arc;
 use tenet_base::{Index, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
-use tenet_raft::tracker::ProgressState;
 use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
 use tenet_state::State;
 use unfreed::Unfreed;
-
-/// Applied entries are dropped from memory in batches of at least this size, or of
-/// `catchup_entries` if that is less.
-const FORGET_ENTRIES: u64 = 1_024;
 
 /// etcd's settings of the core, within the limits of the applier and of the queues to peers.
 pub(crate) fn limited_config(member: MemberId) -> Config {
@@ -71,6 +69,7 @@ pub struct Consensus<W> {
     request_ticks: u64,
     tick: u64,
     proposals: Proposals<W>,
+    contact: LeaderContact,
     transfers: Vec<Transfer<W>>,
     reads: ReadRounds<W>,
     /// The last index handed to the applier.
@@ -81,6 +80,7 @@ pub struct Consensus<W> {
     catchup_entries: u64,
     catching_up: CatchingUp,
     unfreed: Unfreed,
+    next_warning_tick: u64,
     /// When the applier got stuck, if it is.
     stuck_tick: Option<u64>,
     /// Whether this member must not vote or acknowledge entries yet: see [`crate::newcomer`].
@@ -106,7 +106,8 @@ impl<W: Waiter> Consensus<W> {
         eager: bool,
     ) -> Self {
         Consensus {
-            raft,
+            contact: LeaderContact::new(raft.election_ticks()),
+            raft: raft.with_short_reads(),
             appends: Appends::default(),
             acks: Acks::default(),
             eager,
@@ -122,6 +123,7 @@ impl<W: Waiter> Consensus<W> {
             catchup_entries,
             catching_up: CatchingUp::default(),
             unfreed: Unfreed::default(),
+            next_warning_tick: 0,
             stuck_tick: None,
             holds_back: false,
             stopped: false,
@@ -140,6 +142,7 @@ impl<W: Waiter> Consensus<W> {
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`.
     pub fn handle(&mut self, inputs: &mut Vec<Input<W>>, out: &mut Outputs<W>) {
         let (applied_before, messages_before) = (self.applied, out.messages.len());
+        let tick_before = self.tick;
         for input in inputs.drain(..) {
             self.take(input, out);
         }
@@ -147,16 +150,25 @@ impl<W: Waiter> Consensus<W> {
             return;
         }
         self.campaign_alone();
-        self.proposals.propose(&mut self.raft, out);
+        if self.raft.role() == Role::Leader {
+            self.heard_leader(out);
+        }
+        match self.contact.is_in_doubt() {
+            true => self.proposals.wait(),
+            false => self.proposals.propose(&mut self.raft, out),
+        }
         self.start_read_round(out);
         self.carry_out_all(out);
-        let is_repeated = |message: &mut Message| !self.acks.admit(message);
-        let repeated = out.messages.extract_if(messages_before.., is_repeated);
-        repeated.for_each(drop);
-        // Only now are the snapshots of this batch known, whose followers need entries.
-        if self.applied > applied_before {
+        // Only now are the snapshots of this batch known, whose followers need entries. Without writes, a tick
+        // drops what they have needed.
+        if self.applied > applied_before || self.tick > tick_before {
             self.forget_applied(out);
         }
+        let is_overfull = self.is_overfull();
+        let is_dropped = |message: &mut Message| !self.acks.admit(message, is_overfull);
+        let dropped = out.messages.extract_if(messages_before.., is_dropped);
+        dropped.for_each(drop);
+        self.warn_if_overfull(out);
         let just_applied = self.applied.get() - applied_before.get();
         self.unfreed.take_some(just_applied, &mut out.forgotten);
         self.publish_progress();
@@ -212,6 +224,9 @@ impl<W: Waiter> Consensus<W> {
                 out.notices.push(Notice::RefusedMessage(why));
             }
             Input::Peer(message) => self.on_message(*message, deadline_tick, out),
+            Input::Unreachable(member) if member == self.raft.leader() => {
+                self.contact.unreachable()
+            }
             Input::Unreachable(member) => self.raft.report_unreachable(member),
             Input::Snapshot { message, state } => self.on_snapshot(*message, state, out),
             Input::SnapshotSent { to, ok } => {
@@ -239,7 +254,14 @@ impl<W: Waiter> Consensus<W> {
     /// time out.
     fn on_message(&mut self, message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
         let (from, proposed) = (MemberId(message.from), proposed_in(&message));
+        if !proposed.is_empty() && self.is_overfull() {
+            return;
+        }
+        let term = message.term;
         match self.raft.step(message) {
+            Ok(()) if from == self.raft.leader() && term == self.raft.term().get() => {
+                self.heard_leader(out);
+            }
             Ok(()) => {}
             Err(StepError::Proposal(ProposeError::NoLeader(_) | ProposeError::Transferring(_))) => {
                 self.proposals.hold(proposed, deadline_tick)
@@ -257,9 +279,16 @@ impl<W: Waiter> Consensus<W> {
         }
     }
 
+    fn heard_leader(&mut self, out: &mut Outputs<W>) {
+        if self.contact.heard(self.raft.term()) {
+            out.stranded_before = Some(self.raft.term());
+        }
+    }
+
     fn on_tick(&mut self, out: &mut Outputs<W>) {
         self.tick += 1;
         self.acks.tick();
+        self.contact.tick();
         if !self.holds_back {
             self.raft.tick();
         }
@@ -454,61 +483,6 @@ impl<W: Waiter> Consensus<W> {
         }
         self.appends.installed(index, &mut self.raft, out);
         self.conf_state = self.raft.tracker().configuration.conf_state();
-    }
-
-    /// Drops applied entries from memory; they are durable on disk. Without followers all are
-    /// dropped, else `catchup_entries` and the unsent ones are kept for slow followers, up to
-    /// [`limits::LOG_MEMORY_BYTES_MAX`], and all that a follower needs after its snapshot.
-    fn forget_applied(&mut self, out: &mut Outputs<W>) {
-        if self.raft.log().bytes() > limits::LOG_CATCH_UP_BYTES_MAX {
-            out.notices
-                .extend(self.catching_up.give_up().map(Notice::TooFarBehind));
-        }
-        let window = match self.raft.tracker().progress.len() {
-            0 | 1 => 0,
-            _ => self.catchup_entries,
-        };
-        let applied = self.applied.get();
-        let forgotten = self.raft.log().first_index().get() - 1;
-        let unneeded = self
-            .catching_up
-            .unneeded()
-            .map_or(applied, Index::get)
-            .min(applied);
-        let unwanted = applied.saturating_sub(window).min(self.sent_to_all());
-        let mut to = unwanted.min(unneeded).max(forgotten);
-        // Dropping many at once costs less than one by one.
-        let run = FORGET_ENTRIES.min(self.catchup_entries.max(1));
-        if to >= forgotten + run {
-            self.forget_through(to);
-        }
-        while self.raft.log().bytes() > limits::LOG_MEMORY_BYTES_MAX && to < unneeded {
-            to = to.midpoint(unneeded).max(to + 1);
-            self.forget_through(to);
-        }
-    }
-
-    /// The last entry that was sent to each connected follower. Under load, one that pauses for a second is
-    /// beyond the usual window, and a snapshot would cost far more than its entries.
-    fn sent_to_all(&self) -> u64 {
-        let followers = self.raft.tracker().progress.iter();
-        let connected = followers
-            .filter(|(id, one)| *id != self.raft.id() && one.state == ProgressState::Replicate);
-        connected.fold(u64::MAX, |sent, (_, one)| sent.min(one.next.get() - 1))
-    }
-
-    /// Drops entries through `index` from memory. A follower that needs them gets a snapshot of the
-    /// state that is applied by then, so the one created here has only metadata.
-    fn forget_through(&mut self, index: u64) {
-        let conf_state = self.conf_state.clone();
-        let log = self.raft.log_mut();
-        if let Err(error) = log.create_snapshot(Index(index), conf_state, Bytes::new()) {
-            unreachable!("no snapshot can be named at {index}: {error}")
-        }
-        if let Err(error) = self.unfreed.compact(log, Index(index)) {
-            // Only applied entries that are in the log are dropped.
-            unreachable!("entries through {index} cannot be forgotten: {error}")
-        }
     }
 
     fn publish_progress(&self) {

@@ -3,7 +3,7 @@
 //!
 //! A leader appends all queued writes as one batch and finds their waiters again by (term, index).
 //! A follower forwards them to the leader, and the applier finds the waiters by the ids of the
-//! requests. Without a leader, proposals stay queued up to their deadline.
+//! requests. Without a leader that responds, proposals stay queued up to their deadline.
 //!
 //! Invariants: a waiter is completed at most once; the indexes of pending proposals ascend. A
 //! proposal whose index another leader has overwritten fails with an error that leaves its outcome
@@ -130,6 +130,11 @@ impl<W> Proposals<W> {
         self.led.clear();
         self.propose_held(raft);
         self.propose_changes(raft, out);
+    }
+
+    /// Leaves the proposals queued, on a member that does not lead.
+    pub(super) fn wait(&mut self) {
+        self.led.clear();
     }
 
     fn append(&mut self, raft: &mut Raft<MemoryLog>, out: &mut Outputs<W>) {

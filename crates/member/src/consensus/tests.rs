@@ -192,7 +192,6 @@ fn what_was_kept_is_freed_in_steps_also_without_further_writes() {
         ok: false,
     });
     (0..REQUEST_TICKS).for_each(|_| leader.run(Input::Tick));
-    leader.write(1, 1);
     assert!(leader.kept() <= 2 * WINDOW);
     let freed = || payloads.iter().filter(|data| data.is_unique()).count();
     assert!(freed() < 10_000, "{} at once", freed());
@@ -215,11 +214,7 @@ fn what_is_kept_has_a_limit() {
 fn a_follower_repeats_an_acknowledgement_only_after_a_tick_a_rejection_or_an_election() {
     let mut learner = actor(LEARNER);
     let mut responses = |input: Input<Nobody>| {
-        let (mut inputs, mut out) = (vec![input], Outputs::default());
-        while !inputs.is_empty() {
-            learner.handle(&mut inputs, &mut out);
-            inputs.extend(out.appends.drain(..).map(|_| Input::Appended(1)));
-        }
+        let out = handle(&mut learner, input);
         Vec::from_iter(out.messages.iter().map(|sent| (sent.index, sent.reject)))
     };
     // The leader of `term` sends the entries of term 1 after `index` up to `last`.
@@ -251,4 +246,145 @@ fn a_follower_repeats_an_acknowledgement_only_after_a_tick_a_rejection_or_an_ele
     }
     assert_eq!(responses(append(1, 2, 2, 1)), [(2, false)]);
     assert_eq!(responses(append(2, 2, 2, 1)), [(2, false)]);
+}
+
+#[test]
+fn a_follower_that_was_down_needs_a_snapshot_only_if_it_has_missed_much() {
+    let usual = limits::SNAPSHOT_CATCHUP_ENTRIES;
+    for (window, store_mib, missed_mib, snapshots) in [
+        (usual, 1_000, 200, 0),
+        (usual, 700, 200, 1),
+        (usual, 9_000, 300, 1),
+        (WINDOW, 1_000, 200, 1),
+    ] {
+        let mut leader = Leader::sending();
+        leader.hear(MessageType::AppResp, leader.actor.applied);
+        (leader.snapshots, leader.actor.catchup_entries) = (0, window);
+        leader.actor.progress.set_store_bytes(store_mib << 20);
+        leader.run(Input::Unreachable(LEARNER));
+        leader.write(missed_mib, 1 << 20);
+        leader.run(Input::Tick);
+        leader.sent.clear();
+        leader.hear(MessageType::HeartbeatResp, Index::ZERO);
+        while let Some(last) = std::mem::take(&mut leader.sent).last() {
+            leader.hear(MessageType::AppResp, last.index());
+        }
+        assert_eq!(leader.snapshots, snapshots, "{store_mib} {missed_mib}");
+        leader.run(Input::Tick);
+        assert!(leader.actor.raft.log().bytes() <= limits::LOG_MEMORY_BYTES_MAX);
+    }
+}
+
+/// Handles an input, with a log writer that is done at once and without an applier.
+fn handle(actor: &mut Consensus<Nobody>, input: Input<Nobody>) -> Outputs<Nobody> {
+    let (mut inputs, mut out) = (vec![input], Outputs::default());
+    while !inputs.is_empty() {
+        actor.handle(&mut inputs, &mut out);
+        inputs.extend(out.appends.drain(..).map(|_| Input::Appended(1)));
+    }
+    out
+}
+
+fn from_leader(kind: MessageType, term: u64) -> Box<Message> {
+    Box::new(Message {
+        msg_type: kind.into(),
+        from: LEADER.get(),
+        to: LEARNER.get(),
+        term,
+        ..Message::default()
+    })
+}
+
+fn sends(out: &Outputs<Nobody>, kind: MessageType) -> bool {
+    out.messages.iter().any(|sent| sent.kind() == Some(kind))
+}
+
+fn heartbeat(term: u64) -> Input<Nobody> {
+    Input::Peer(from_leader(MessageType::Heartbeat, term))
+}
+
+#[test]
+fn writes_are_not_forwarded_while_the_leader_is_silent_or_unreachable() {
+    let cases = [
+        (vec![Input::Tick, Input::Tick], false),
+        (
+            vec![Input::Tick, Input::Tick, Input::Tick, heartbeat(1)],
+            true,
+        ),
+        (vec![Input::Unreachable(LEADER)], true),
+        (vec![Input::Unreachable(MemberId(3))], false),
+    ];
+    for (inputs, is_held) in cases {
+        let mut learner = actor(LEARNER);
+        let mut forwards = |input| sends(&handle(&mut learner, input), MessageType::Prop);
+        assert!(![heartbeat(2)].into_iter().chain(inputs).any(&mut forwards));
+        assert_eq!(forwards(Input::ProposeOwn("write".into())), !is_held);
+        assert_eq!(forwards(heartbeat(2)), is_held);
+    }
+}
+
+#[test]
+fn writes_are_stranded_only_if_a_new_term_follows_a_silence() {
+    for (ticks, term, stranded) in [(10, 3, Some(Term(3))), (10, 2, None), (1, 3, None)] {
+        let mut learner = actor(LEARNER);
+        handle(&mut learner, heartbeat(2));
+        (0..ticks).for_each(|_| drop(handle(&mut learner, Input::Tick)));
+        assert_eq!(
+            handle(&mut learner, heartbeat(term)).stranded_before,
+            stranded
+        );
+    }
+}
+
+/// Entries of term 1 that exceed the limit of unapplied ones.
+fn too_many_entries() -> Vec<Entry> {
+    let data = Bytes::from(vec![1; 1 << 20]);
+    let entry = |index| Entry {
+        term: 1,
+        index,
+        data: data.clone(),
+        ..Entry::default()
+    };
+    (1..=limits::LOG_UNAPPLIED_BYTES_MAX >> 20)
+        .map(entry)
+        .collect()
+}
+
+#[test]
+fn a_follower_acknowledges_nothing_while_its_applier_is_far_behind() {
+    let (mut learner, mut append) = (actor(LEARNER), from_leader(MessageType::App, 1));
+    append.entries = too_many_entries();
+    append.commit = append.entries.len() as u64;
+    let out = handle(&mut learner, Input::Peer(append.clone()));
+    assert!(!sends(&out, MessageType::AppResp));
+    assert_eq!(out.notices.last(), Some(&Notice::ApplierFarBehind));
+    let out = handle(&mut learner, heartbeat(1));
+    assert!(sends(&out, MessageType::HeartbeatResp) && out.notices.is_empty());
+    handle(&mut learner, Input::Applied(Index(5)));
+    assert!(sends(
+        &handle(&mut learner, Input::Peer(append)),
+        MessageType::AppResp
+    ));
+}
+
+#[test]
+fn a_leader_drops_forwarded_writes_while_its_applier_is_far_behind() {
+    let mut leader = actor(LEADER);
+    handle(&mut leader, Input::Tick);
+    let is_logged = |leader: &mut Consensus<Nobody>| {
+        let last = leader.raft.log().last_index();
+        let forwarded = Message {
+            msg_type: MessageType::Prop.into(),
+            from: LEARNER.get(),
+            to: LEADER.get(),
+            entries: too_many_entries(),
+            ..Message::default()
+        };
+        handle(leader, Input::Peer(Box::new(forwarded)));
+        leader.raft.log().last_index() > last
+    };
+    assert!(is_logged(&mut leader));
+    assert!(!is_logged(&mut leader));
+    handle(&mut leader, Input::Applied(Index(5)));
+    assert!(is_logged(&mut leader));
 }

@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex};
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskView, FilePath, FileReader, Token,
 };
+use tenet_base::memory_disk::MemoryDisk;
 use tenet_member::{
-    Applier, ApplyOutputs, AuthInfo, Booted, Completions, Consensus, Founder, Frontend, Input,
-    LogInput, LogOutputs, LogWriter, Options, Outcome, Outputs, Proposal, Waiter, Write, boot,
+    Applier, ApplyInput, ApplyOutputs, AuthInfo, Booted, Completions, Consensus, Founder, Frontend,
+    Input, JobResult, Keeper, LogInput, LogOutputs, LogWriter, Options, Outcome, Outputs, Proposal,
+    StoreJob, Waiter, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::PutRequest;
@@ -67,11 +69,15 @@ impl Disk for HeldDisk {
 pub(crate) struct Driver {
     consensus: Consensus<Named>,
     log_writer: LogWriter,
-    applier: Applier<Named>,
+    pub(crate) applier: Applier<Named>,
     pub(crate) frontend: Frontend,
     pub(crate) disk: HeldDisk,
     pub(crate) answers: Answers,
     pub(crate) fatal: Option<String>,
+    /// The job that waits for the test to run it.
+    pub(crate) job: Option<StoreJob>,
+    keeper: Keeper,
+    files: MemoryDisk,
     inputs: Vec<Input<Named>>,
 }
 
@@ -115,6 +121,9 @@ impl Driver {
             disk: HeldDisk::default(),
             answers: Answers::default(),
             fatal: None,
+            job: None,
+            keeper: booted.keeper,
+            files: MemoryDisk::default(),
             inputs: Vec::new(),
         }
     }
@@ -132,14 +141,33 @@ impl Driver {
             self.log_writer
                 .handle(&mut appends, &mut self.disk, &mut log_out);
 
-            let mut applies = out.take_applies();
+            let applies = out.take_applies();
             if applies.is_empty() {
                 return;
             }
-            let mut apply_out = ApplyOutputs::default();
-            self.applier.handle(&mut applies, &mut apply_out);
-            self.inputs.extend(apply_out.inputs);
+            self.apply(applies);
         }
+    }
+
+    pub(crate) fn apply(&mut self, mut inputs: Vec<ApplyInput<Named>>) {
+        let mut out = ApplyOutputs::default();
+        self.applier.handle(&mut inputs, &mut out);
+        self.job = self.job.take().or(out.job);
+        self.inputs.extend(out.inputs);
+    }
+
+    /// Runs the keeper's job, if there is one.
+    pub(crate) fn run_job(&mut self) {
+        let Some(job) = self.job.take() else { return };
+        let mut result = self.keeper.start(job, &mut self.files).unwrap();
+        while result.is_none() {
+            let completion = self.files.take_completions().remove(0);
+            result = self.keeper.completed(completion, &mut self.files).unwrap();
+        }
+        let Some(JobResult::Done { done, .. }) = result else {
+            panic!("{result:?}");
+        };
+        self.apply(vec![ApplyInput::JobDone(*done)]);
     }
 
     /// Finishes the oldest submission.
@@ -188,10 +216,11 @@ impl Driver {
     }
 
     pub(crate) fn propose(&mut self, who: &'static str, put: PutRequest) {
-        let prepared = self
-            .frontend
-            .prepare(Write::Put(put), &AuthInfo::Member)
-            .unwrap();
+        self.write(who, Write::Put(put));
+    }
+
+    pub(crate) fn write(&mut self, who: &'static str, write: Write) {
+        let prepared = self.frontend.prepare(write, &AuthInfo::Member).unwrap();
         let waiter = Named(who, Arc::clone(&self.answers));
         self.inputs
             .push(Input::Propose(Proposal { prepared, waiter }));
