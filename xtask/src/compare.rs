@@ -10,6 +10,7 @@
 mod bare_disk;
 mod costly_writes;
 mod costs;
+mod distance;
 mod earlier;
 mod fan_out;
 mod free_pages;
@@ -22,6 +23,7 @@ mod others;
 mod overload;
 mod queues;
 mod recovery;
+mod relay;
 mod render;
 mod renewals;
 mod scenario;
@@ -56,20 +58,21 @@ usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster,
-                  renewals, threads, key-forms, objects, leased-keys, recovery, costly-writes and queues
+                  renewals, distance, threads, key-forms, objects, leased-keys, recovery,
+                  costly-writes and queues
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
                   cluster-leases, renewals, overload, lists, store, short, big-reads, many, stalls,
                   users, json, costs, tracing, pgo, threads, key-forms, objects, leased-keys,
-                  costly-writes, queues, recovery, others or bare-disk; lists, store, short, many,
-                  stalls, threads, key-forms, objects, leased-keys, recovery and costly-writes need
-                  root, for cgroups and cold files,
+                  costly-writes, queues, recovery, distance, others or bare-disk; lists, store, short,
+                  many, stalls, threads, key-forms, objects, leased-keys, recovery, distance and
+                  costly-writes need root, for cgroups and cold files,
                   stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
                   bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
                   `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls, threads,
-                  key-forms, objects, leased-keys and recovery
+                  key-forms, objects, leased-keys, recovery and distance
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";

@@ -69,7 +69,8 @@ fn return_cold_values(server: &Server, bench: &Bench) -> Result<[Value; 3], Fail
     ])
 }
 
-fn cool_down(bench: &Bench) -> Result<(), Failure> {
+/// Empties the page cache, and waits until the machine has recovered from that.
+pub(super) fn cool_down(bench: &Bench) -> Result<(), Failure> {
     bench.settle();
     forget_files()?;
     if !bench.quick {

@@ -4,12 +4,13 @@ use std::{fs, slice};
 
 use serde_json::Value;
 
+use super::costly_writes::cool_down;
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, Kind, Server};
 use super::slow_disk::{Limit, with_slow_disk};
 use super::threads::{by_thread, once_by_thread};
-use super::watched::{Memory, forget_files};
+use super::watched::{Memory, disk_bytes, mib};
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -18,6 +19,7 @@ pub(super) const METHOD: &str = "\
 1,000 clients write random ones of 100,000 [pods](#key-forms) with values of 3 kB, for 3 s, on one member. Threads are measured as in [threads](#threads), without the slow disk.
 Watches ask for previous values, as those of Kubernetes do. Each has a connection and a range of its own, and puts wait for their events.
 The page cache is dropped before a cold row, which has 20,000 puts, or 40 pages of 500 keys. etcd is left out there, since its mapped pages would stay; it has only 20,000 keys in the other rows.
+The endless transactions last 30 s, on a new server with 20,000 keys and `--auto-compaction-retention 2s`. The disk is measured at their end; a faster server has more history then.
 In the last row the WAL is in memory (`--wal-dir`), a cgroup allows the store 20 MiB a second, and the puts last 15 s.
 
 ";
@@ -70,6 +72,10 @@ pub(super) fn objects(
     }
     drop(server);
     all.push(Measured {
+        scenario: "endless transactions and compactions",
+        report: with_compactions(repo, contender, bench)?,
+    });
+    all.push(Measured {
         scenario: "put while the store has a slower disk than the WAL",
         report: with_slow_store(repo, contender, bench, &space)?,
     });
@@ -82,10 +88,21 @@ fn cold(
     bench: &Bench,
     words: &str,
 ) -> Result<Measured, Failure> {
-    forget_files()?;
-    bench.settle();
+    cool_down(bench)?;
     let report = once_by_thread(slice::from_ref(server), bench, words, 1.0)?;
     Ok(Measured { scenario, report })
+}
+
+fn with_compactions(repo: &Repo, contender: &Contender, bench: &Bench) -> Result<Value, Failure> {
+    let server = contender
+        .with_flags("--auto-compaction-retention 2s")
+        .start(repo)?;
+    let memory = Memory::watch(server.process_id());
+    let words = format!("txn {PODS} --key-space-size 20000 {LOAD} --duration 30s");
+    let mut report = bench.run(&server, &words)?;
+    report["findings"]["disk_mib"] = mib(disk_bytes(&server.data(), "wal")).into();
+    report["findings"]["memory_peak_mib"] = memory.peak_and_growth_mib().0.into();
+    Ok(report)
 }
 
 fn with_slow_store(

@@ -131,6 +131,7 @@ const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
+const ELAPSED: Figure = finding("until the last has ended, s", "/elapsed_s");
 const GENERATOR: Figure = finding("load generator busy, %", "/findings/generator_busy_percent");
 const JIT: Figure = finding("JIT compilers busy, %", "/findings/jit_busy_percent");
 
@@ -168,6 +169,7 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.starts_with("pods: puts") => &[APPLIER, CPU],
         "objects: transaction" => &[APPLIER, LOG, STORE, CPU, PEAK],
         scenario if scenario.starts_with("objects") => &[CPU, THROUGHPUT],
+        scenario if scenario.starts_with("endless") => &[DISK, MEMORY_PEAK, THROUGHPUT, P99],
         scenario if scenario.ends_with("than the WAL") => &[MEMORY_PEAK, THROUGHPUT, P99],
         scenario if scenario.starts_with("overwrite with") => &[APPLIER, CPU],
         scenario if scenario.starts_with("delete of a range") => &[WORK],
@@ -193,6 +195,10 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.contains("is revoked") => &[REVOKE, P999, SLOWEST],
         scenario if scenario.contains("leases end") => &[GONE, P99, P999, SLOWEST],
         scenario if scenario.contains("kept alive") => &[LOST, CPU, P99],
+        scenario if scenario.contains("apart: put") => &[P50],
+        scenario if scenario.contains("apart: get") => &[P50, P99, CPU],
+        scenario if scenario.ends_with("with slow disks") => &[P50, P99],
+        scenario if scenario.starts_with("the leader dies") => &[ELAPSED],
         scenario if scenario.starts_with("lists of") => &[THROUGHPUT],
         scenario if scenario.starts_with("puts beside lists") => &[P50, P99, ELECTIONS],
         scenario if scenario.starts_with("pages") => &[P50, P999, SLOWEST],
@@ -231,7 +237,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `objects`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `distance`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `objects`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
@@ -282,6 +288,7 @@ fn section(raw: &Value) -> String {
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
         Some("recovery") => super::recovery::METHOD.to_owned() + &servers_table(raw),
         Some("renewals") => super::renewals::METHOD.to_owned() + &servers_table(raw),
+        Some("distance") => super::distance::METHOD.to_owned() + &servers_table(raw),
         Some("queues") => super::queues::METHOD.to_owned() + &servers_table(raw),
         Some("lists") => super::lists::METHOD.to_owned() + &servers_table(raw),
         Some("bare-disk") => windows_table(super::bare_disk::METHOD, &[], raw),

@@ -6,8 +6,8 @@ use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
-    bare_disk, costly_writes, costs, fan_out, key_forms, leased_keys, lists, objects, others,
-    overload, queues, recovery, renewals, stalls, store, threads, users,
+    bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists, objects,
+    others, overload, queues, recovery, renewals, stalls, store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -76,6 +76,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "renewals",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: renewals::renewals,
+    },
+    Group {
+        name: "distance",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: distance::distance,
     },
     Group {
         name: "overload",

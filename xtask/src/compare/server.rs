@@ -6,10 +6,12 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
 use super::measure::Bench;
+use super::relay::Relay;
 use super::watched::Cgroup;
 use crate::Failure;
 use crate::repo::Repo;
@@ -56,6 +58,8 @@ pub(super) struct Contender {
     command: Vec<String>,
     core: &'static str,
     has_tls: bool,
+    /// What is added to a round trip between members.
+    distance: Option<Duration>,
 }
 
 /// A running server. Dropping it stops the process and deletes its directory.
@@ -68,6 +72,7 @@ pub(super) struct Server {
     /// The endpoint for the load generator.
     pub(super) load_endpoint: String,
     pub(super) cgroup: Option<Cgroup>,
+    _relay: Option<Arc<Relay>>,
 }
 
 /// The name and ports of a member, and its cluster.
@@ -75,6 +80,8 @@ struct Place {
     name: String,
     client: u16,
     peer: u16,
+    /// The way to that port, if it is far away.
+    relay: Option<Arc<Relay>>,
     has_tls: bool,
     /// All members, in the form of `--initial-cluster`.
     cluster: String,
@@ -97,6 +104,7 @@ impl Contender {
             command,
             core: SERVER_CORE,
             has_tls: false,
+            distance: None,
         }
     }
 
@@ -113,6 +121,14 @@ impl Contender {
         Contender {
             has_tls: true,
             ..self.with_flags("--auto-tls --peer-auto-tls")
+        }
+    }
+
+    /// The same program with members that are a round trip apart.
+    pub(super) fn apart(&self, round_trip: Duration) -> Contender {
+        Contender {
+            distance: Some(round_trip),
+            ..self.clone()
         }
     }
 
@@ -137,7 +153,7 @@ impl Contender {
     /// Like [`Contender::start`], but in a memory cgroup.
     pub(super) fn start_in(&self, repo: &Repo, cgroup: Option<Cgroup>) -> Result<Server, Failure> {
         let mut server = self.launch(repo, &self.places(1)?[0], cgroup)?;
-        server.wait_until_ready(self.kind)?;
+        server.wait_until_ready()?;
         Ok(server)
     }
 
@@ -151,7 +167,7 @@ impl Contender {
             .collect::<Result<Vec<_>, _>>();
         let mut members = launched?;
         for member in &mut members {
-            member.wait_until_ready(self.kind)?;
+            member.wait_until_ready()?;
         }
         Ok(members)
     }
@@ -164,7 +180,7 @@ impl Contender {
         bench: &Bench,
     ) -> Result<Server, Failure> {
         let mut place = self.places(2)?.remove(1);
-        let (name, peer) = (&place.name, place.url(place.peer));
+        let (name, peer) = (&place.name, place.advertised_url());
         let add = format!("member add {name} --learner --peer-urls {peer}");
         let added = bench.client(to, &add)?;
         let cluster = added
@@ -178,7 +194,7 @@ impl Contender {
         let nice = ["nice", "-n", "10"].map(str::to_owned);
         joining.command.splice(..0, nice);
         let mut learner = joining.launch(repo, &place, None)?;
-        learner.wait_until_ready(self.kind)?;
+        learner.wait_until_ready()?;
         Ok(learner)
     }
 
@@ -227,6 +243,7 @@ impl Contender {
             },
             endpoint,
             cgroup,
+            _relay: place.relay.clone(),
         })
     }
 
@@ -234,17 +251,21 @@ impl Contender {
     fn places(&self, count: usize) -> Result<Vec<Place>, Failure> {
         let mut places = Vec::new();
         for number in 0..count {
+            let peer = free_port()?;
+            let relay = self.distance.map(|far| Relay::start(peer, far)).transpose();
+            let relay = relay.map_err(|source| Failure::Text(format!("no relay: {source}")))?;
             places.push(Place {
                 name: format!("m{number}"),
                 client: free_port()?,
-                peer: free_port()?,
+                peer,
+                relay: relay.map(Arc::new),
                 has_tls: self.has_tls,
                 cluster: String::new(),
             });
         }
         let urls = places
             .iter()
-            .map(|place| format!("{}={}", place.name, place.url(place.peer)));
+            .map(|place| format!("{}={}", place.name, place.advertised_url()));
         let cluster = urls.collect::<Vec<_>>().join(",");
         for place in &mut places {
             place.cluster.clone_from(&cluster);
@@ -254,6 +275,10 @@ impl Contender {
 }
 
 impl Place {
+    fn advertised_url(&self) -> String {
+        self.url(self.relay.as_ref().map_or(self.peer, |relay| relay.port))
+    }
+
     fn url(&self, port: u16) -> String {
         let scheme = if self.has_tls { "https" } else { "http" };
         format!("{scheme}://127.0.0.1:{port}")
@@ -303,7 +328,7 @@ fn flags(place: &Place) -> Vec<String> {
         format!("--listen-client-urls={client}"),
         format!("--advertise-client-urls={client}"),
         format!("--listen-peer-urls={peer}"),
-        format!("--initial-advertise-peer-urls={peer}"),
+        format!("--initial-advertise-peer-urls={}", place.advertised_url()),
         format!("--initial-cluster={}", place.cluster),
     ]
 }
@@ -314,8 +339,9 @@ impl Server {
         self.child.id()
     }
 
-    fn wait_until_ready(&mut self, kind: Kind) -> Result<(), Failure> {
-        let deadline = Instant::now() + START_TIMEOUT;
+    /// Waits until it is healthy, which takes a linearizable read.
+    pub(super) fn wait_until_ready(&mut self) -> Result<(), Failure> {
+        let (kind, deadline) = (self.kind, Instant::now() + START_TIMEOUT);
         while Instant::now() < deadline {
             let ready = match kind {
                 Kind::Floor | Kind::Other(_) => TcpStream::connect(&self.endpoint).is_ok(),
