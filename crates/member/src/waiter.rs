@@ -47,6 +47,11 @@ pub trait Waiter: Send + Sized {
     /// Delivers the result. Must not block.
     fn complete(self, result: Result<Outcome, ApiError>);
 
+    /// Whether its caller no longer wants the result.
+    fn is_canceled(&self) -> bool {
+        false
+    }
+
     /// Delivers the results of a publication, now or soon on another thread. The applier waits meanwhile.
     fn complete_all(completions: Completions<Self>) {
         completions.deliver(Self::complete);

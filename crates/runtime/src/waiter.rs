@@ -78,6 +78,10 @@ impl Waiter for TaskWaiter {
         self.answer(result, None, steps::batch_taken());
     }
 
+    fn is_canceled(&self) -> bool {
+        self.sender.is_closed()
+    }
+
     /// Hands them to a worker. That is one wake-up for the applier, and a connection finds all its
     /// results when it runs.
     fn complete_all(completions: Completions<Self>) {

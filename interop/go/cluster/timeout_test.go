@@ -37,10 +37,10 @@ func TestAWriteLostWithTheLeaderTimesOut(t *testing.T) {
 }
 
 // TestWritesWaitForTheSuccessorOfASilentLeader makes one write just after the leader is paused, which
-// is lost, and one before the election, which is not.
+// is lost, and two before the election, of which one is canceled and one succeeds.
 func TestWritesWaitForTheSuccessorOfASilentLeader(t *testing.T) {
 	if filepath.Base(os.Getenv("SERVER")) != "tenet" {
-		t.Skip("etcd forwards both, and waits until they time out")
+		t.Skip("etcd forwards all, and waits until they time out")
 	}
 	// With many ticks in a timeout, two members hardly ever campaign at once.
 	c := server.ClusterFor(t, 3, "--election-timeout", "3000", "--heartbeat-interval", "10")
@@ -59,9 +59,16 @@ func TestWritesWaitForTheSuccessorOfASilentLeader(t *testing.T) {
 	defer cancel()
 	lost := make(chan error, 1)
 	go func() { lost <- write(ctx) }()
-	time.Sleep(2500 * time.Millisecond)
+	time.Sleep(1500 * time.Millisecond)
+	brief, end := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer end()
+	_, briefErr := kv.Put(brief, &etcdserverpb.PutRequest{Key: []byte("canceled")})
+	time.Sleep(500 * time.Millisecond)
 	if err := write(ctx); err != nil {
 		t.Fatal(err)
+	}
+	if got, err := kv.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("canceled")}); err != nil || briefErr != nil && got.Count > 0 {
+		t.Errorf("a write was executed long after it was canceled: %v, %v", got, err)
 	}
 	// The request's own timeout is at least 5 s after the election.
 	time.AfterFunc(4*time.Second, cancel)

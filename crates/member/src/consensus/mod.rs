@@ -289,6 +289,9 @@ impl<W: Waiter> Consensus<W> {
         self.tick += 1;
         self.acks.tick();
         self.contact.tick();
+        if self.contact.is_in_doubt() {
+            self.proposals.drop_canceled();
+        }
         if !self.holds_back {
             self.raft.tick();
         }

@@ -11,6 +11,7 @@
 
 use crate::messages::{Awaited, Outputs};
 use crate::proposal::{Change, Local, Proposal};
+use crate::waiter::Waiter;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use tenet_base::incidents::{Incident, planted};
@@ -51,7 +52,7 @@ pub(super) struct Proposals<W> {
     pending: VecDeque<Pending<W>>,
 }
 
-impl<W> Proposals<W> {
+impl<W: Waiter> Proposals<W> {
     pub(super) fn new() -> Self {
         Proposals {
             queued: VecDeque::new(),
@@ -100,6 +101,14 @@ impl<W> Proposals<W> {
             what,
             deadline_tick,
         });
+    }
+
+    /// Drops queued writes that were canceled, as etcd does: their clients may have sent newer ones by now.
+    /// Alarms stay, since nobody awaits those of the member itself.
+    pub(super) fn drop_canceled(&mut self) {
+        let stays =
+            |one: &Proposal<W>| !one.waiter.is_canceled() || one.prepared.request.alarm.is_some();
+        self.queued.retain(|queued| stays(&queued.what));
     }
 
     /// Fails proposals whose deadline has passed.
