@@ -156,6 +156,8 @@ test("everything can be reached with the keyboard", async () => {
 
 test("a key right after a sheet has closed is not lost", async () => {
   const { page } = await openPage(lab, QUIET);
+  // The help opens before the cluster has arrived.
+  await page.locator("[data-search]").waitFor();
   await page.keyboard.press("?");
   await page.getByRole("dialog", { name: "Help" }).evaluate((dialog: HTMLDialogElement) => {
     dialog.close();
