@@ -38,7 +38,7 @@ const POLYNOMIAL: u32 = 0x82f6_3b78;
 /// The polynomial 1.
 const ONE: u32 = 1 << 31;
 /// The factors for lengths below this are cached.
-const SHIFTS_MAX: usize = 4096;
+const SHIFTS_MAX: usize = 64 * 1024;
 
 impl Default for Combiner {
     fn default() -> Self {
@@ -57,16 +57,17 @@ impl Default for Combiner {
 
 impl Combiner {
     /// The checksum of `a ++ b` from the checksums of both and the length of `b`.
+    #[inline]
     #[must_use]
     pub fn combine(&mut self, crc_a: u32, crc_b: u32, len_b: usize) -> u32 {
-        multiply(self.shift(len_b), crc_a) ^ crc_b
+        let shift = match self.shifts.get(len_b) {
+            Some(&known) if known != 0 => known,
+            _ => self.compute_shift(len_b),
+        };
+        multiply(shift, crc_a) ^ crc_b
     }
 
-    fn shift(&mut self, len: usize) -> u32 {
-        match self.shifts.get(len) {
-            Some(&known) if known != 0 => return known,
-            _ => {}
-        }
+    fn compute_shift(&mut self, len: usize) -> u32 {
         let bits = u32::try_from(len * 8).expect("combined data is far below 512 MB");
         let (mut bits, mut at, mut product) = (bits, 0, ONE);
         while bits > 0 {
@@ -87,16 +88,35 @@ impl Combiner {
 }
 
 /// The product of two polynomials over GF(2), modulo the polynomial of CRC-32C.
-fn multiply(a: u32, mut b: u32) -> u32 {
-    let (mut bit, mut product) = (ONE, 0);
-    while bit != 0 && a & (bit | (bit - 1)) != 0 {
-        if a & bit != 0 {
-            product ^= b;
+#[inline]
+fn multiply(a: u32, b: u32) -> u32 {
+    // Numbers that use only every fourth bit can be multiplied as integers: the carries end in the gaps.
+    let every_fourth = |bits: u64, from: usize| bits & (0x1111_1111_1111_1111 << (from % 4));
+    let part = |of: usize| {
+        let term = |at| every_fourth(a.into(), at) * every_fourth(b.into(), 4 + of - at);
+        every_fourth(term(0) ^ term(1) ^ term(2) ^ term(3), of)
+    };
+    let product = (part(0) | part(1) | part(2) | part(3)) << 1;
+    let remainder = |byte: usize| REMAINDERS[byte][usize::from(product.to_le_bytes()[byte])];
+    (product >> 32) as u32 ^ remainder(0) ^ remainder(1) ^ remainder(2) ^ remainder(3)
+}
+
+/// Each value of each byte of a polynomial, times x^32.
+static REMAINDERS: [[u32; 256]; 4] = {
+    let (mut all, mut at) = ([[0; 256]; 4], 0);
+    while at < 4 * 256 {
+        let (mut bits, mut power) = ((at as u32 % 256) << (at / 256 * 8), 0);
+        while power < 32 {
+            (bits, power) = (times_x(bits), power + 1);
         }
-        bit >>= 1;
-        b = (b >> 1) ^ if b & 1 == 1 { POLYNOMIAL } else { 0 };
+        all[at / 256][at % 256] = bits;
+        at += 1;
     }
-    product
+    all
+};
+
+const fn times_x(bits: u32) -> u32 {
+    (bits >> 1) ^ ((bits & 1) * POLYNOMIAL)
 }
 
 #[cfg(test)]
@@ -118,10 +138,20 @@ mod tests {
     }
 
     #[test]
+    fn a_product_is_that_of_single_bits_also_with_the_most_carries() {
+        let drawn = (0..100u8).map(|seed| crc32c(&[seed]));
+        let all = Vec::from_iter(drawn.chain([0, 1, ONE, u32::MAX]));
+        for (&a, &b) in all.iter().flat_map(|a| all.iter().map(move |b| (a, b))) {
+            let expected = (0..32).fold(0, |sum, bit| times_x(sum) ^ ((a >> bit & 1) * b));
+            assert_eq!(multiply(a, b), expected, "{a:x} {b:x}");
+        }
+    }
+
+    #[test]
     fn a_combiner_agrees_with_the_whole_at_every_length() {
         let mut combiner = Combiner::default();
-        let bytes: Vec<u8> = (0..10_000u32).map(|i| (i * 7 + i / 251) as u8).collect();
-        for len in (0..600).chain([4_095, 4_096, 9_000]) {
+        let bytes: Vec<u8> = (0..100_000u32).map(|i| (i * 7 + i / 251) as u8).collect();
+        for len in (0..600).chain([SHIFTS_MAX - 1, SHIFTS_MAX, 90_000]) {
             for _ in 0..2 {
                 let (a, b) = bytes[..len + 17].split_at(17);
                 let combined = combiner.combine(crc32c(a), crc32c(b), b.len());
