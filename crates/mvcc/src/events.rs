@@ -7,7 +7,7 @@
 //!
 //! With [`ReadMode::Cached`], reads that would wait for the disk fail with [`ReadError::Cold`].
 
-use crate::index::{PREFETCH_KEYS_MAX, Position, Tree};
+use crate::index::{PREFETCH_KEYS_MAX, Tree};
 use crate::interest::Interest;
 use crate::view::View;
 use crate::{record, request::MvccError};
@@ -224,7 +224,7 @@ fn history(tree: &Tree, keys: &Interest, from: i64, budget_entries: usize) -> Op
     };
     let mut revs = Vec::new();
     let mut looked = 0;
-    let walk = tree.visit_entries(&Position::at_key(start), |key, entry, _| {
+    let walk = tree.visit_entries(start, |key, entry, _| {
         let inside = match keys {
             Interest::Key(wanted) => key == wanted,
             Interest::Range(..) => end.is_none_or(|end| key < end),

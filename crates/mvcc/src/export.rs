@@ -6,18 +6,18 @@
 //! they read one immutable view.
 
 use crate::View;
-use crate::hash::{Visibility, VisibleRecords};
+use crate::hash::kept_records;
 use crate::record::bucket_key;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
-use tenet_store::{ReadAhead, ReadError, RecordInfo, Rev};
+use tenet_store::{ReadAhead, ReadError, RecordInfo, RecordSet, Rev};
 
 /// The entries of one view.
 #[derive(Debug)]
 pub struct Export {
     store: tenet_store::View,
     compacted: i64,
-    kept: VisibleRecords,
+    kept: RecordSet,
     /// What the last call of [`Export::entries`] has read ahead.
     ahead: Mutex<ReadAhead>,
 }
@@ -36,15 +36,10 @@ impl View {
     /// long.
     #[must_use]
     pub fn export(&self) -> Export {
-        let mut kept = VisibleRecords::new(Visibility::Kept, self.compacted, self.compacted);
-        if self.compacted >= 0 {
-            let mut budget = usize::MAX;
-            kept.step(&self.tree, &self.store, &mut budget);
-        }
         Export {
             store: self.store.clone(),
             compacted: self.compacted,
-            kept,
+            kept: kept_records(&self.tree, &self.store, self.compacted),
             ahead: Mutex::default(),
         }
     }
@@ -52,7 +47,7 @@ impl View {
 
 impl Export {
     fn shows(&self, info: &RecordInfo) -> bool {
-        info.rev.main > self.compacted || self.kept.records().contains(info.place)
+        info.rev.main > self.compacted || self.kept.contains(info.place)
     }
 
     /// All entries in revision order, without their values.

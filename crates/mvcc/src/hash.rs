@@ -16,18 +16,22 @@
 //! A compaction also counts the tombstones of its revision as visible. So if that revision deleted the
 //! last keys, it takes another hash than a request does for the same revision ([`NewestHash`]).
 //!
-//! A hash is computed in steps over a fixed state, so nothing waits for it, and from the checksums
-//! of the records, so no value is read.
+//! A hash is computed from the checksums of the records, so no value is read.
 
-use crate::index::{Entry, Position, SharedTree, Tree};
+use crate::index::{Entry, Leaves, Tree};
 use crate::record;
 use crate::record::named;
 use crate::request::KvHash;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use tenet_base::crc::{self, Combiner};
 use tenet_base::limits::COMPACTION_HASHES_MAX;
 use tenet_store::{RecordInfo, RecordSet, Rev, View};
+
+/// The name of etcd's bucket, with which each hash begins.
+pub(crate) const BUCKET: &[u8] = b"key";
+/// Visible records that are searched in the store together.
+const SEARCHED_RECORDS: usize = 1024;
 
 /// Which entry of a key counts as visible at a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,61 +49,59 @@ impl Visibility {
     }
 }
 
-/// Finds the records up to `compacted` that are visible at `at`, by stepping through the index.
+/// Finds the records up to `compacted` that are visible at `at`.
 #[derive(Debug)]
-pub(crate) struct VisibleRecords {
+struct VisibleRecords {
     shown: Visibility,
     at: i64,
     compacted: i64,
-    next: Position,
     /// Whether the newest entry up to `at` was found for the key of the next entry.
     found: bool,
     /// That entry, while a tombstone of the same revision may still follow.
     candidate: Option<Entry>,
+    /// Those that are not among the `records` yet.
+    revs: Vec<Rev>,
     records: RecordSet,
     /// Whether any key is visible at `at`, whatever the revision of its entry.
     any: bool,
 }
 
 impl VisibleRecords {
-    pub(crate) fn new(shown: Visibility, at: i64, compacted: i64) -> Self {
-        VisibleRecords {
+    /// Reads the whole index. `None` if no key is visible.
+    fn of(
+        tree: &Tree,
+        store: &View,
+        shown: Visibility,
+        at: i64,
+        compacted: i64,
+    ) -> Option<RecordSet> {
+        if compacted < 0 {
+            return Some(RecordSet::default());
+        }
+        let mut visible = VisibleRecords {
             shown,
             at,
             compacted,
-            next: Position::START,
             found: false,
             candidate: None,
+            revs: Vec::new(),
             records: RecordSet::default(),
             any: false,
-        }
-    }
-
-    /// Examines up to `budget` entries and subtracts them from it. Returns whether all are done.
-    pub(crate) fn step(&mut self, tree: &Tree, store: &View, budget: &mut usize) -> bool {
-        let from = std::mem::replace(&mut self.next, Position::START);
-        let end = tree.visit_entries(&from, |key, entry, head| {
-            if *budget == 0 {
-                return ControlFlow::Break(Position::of(key, entry));
-            }
-            *budget -= 1;
-            if head {
-                self.settle(store);
-                self.found = false;
-            }
-            self.consider(entry);
-            ControlFlow::Continue(())
-        });
-        match end {
-            ControlFlow::Break(next) => {
-                self.next = next;
-                false
-            }
-            ControlFlow::Continue(()) => {
-                self.settle(store);
-                true
+        };
+        for leaf in Leaves::new(tree) {
+            leaf.for_each(|_, entry, head| {
+                if head {
+                    visible.settle();
+                }
+                visible.consider(entry);
+            });
+            if visible.revs.len() >= SEARCHED_RECORDS {
+                visible.search(store);
             }
         }
+        visible.settle();
+        visible.search(store);
+        visible.any.then_some(visible.records)
     }
 
     /// Examines one entry. Those of a key come newest first.
@@ -114,29 +116,31 @@ impl VisibleRecords {
         }
     }
 
-    /// Completes a key.
-    fn settle(&mut self, store: &View) {
-        if let Some(entry) = self.candidate.take() {
-            self.see(store, &entry);
+    /// Completes a key: adds its newest entry up to `at`, if that is visible.
+    #[inline]
+    fn settle(&mut self) {
+        self.found = false;
+        if let Some(entry) = self.candidate.take()
+            && self.shown.shows(entry.main, entry.tombstone, self.at)
+        {
+            self.any = true;
+            if entry.main <= self.compacted {
+                self.revs.push(entry.rev());
+            }
         }
     }
 
-    /// Adds the newest entry of a key up to `at`, if it is visible.
-    fn see(&mut self, store: &View, entry: &Entry) {
-        if !self.shown.shows(entry.main, entry.tombstone, self.at) {
-            return;
+    fn search(&mut self, store: &View) {
+        for (place, rev) in store.places(&self.revs).zip(&self.revs) {
+            self.records.insert(named(*rev, place));
         }
-        self.any = true;
-        if entry.main > self.compacted {
-            return;
-        }
-        let record = named(entry.rev(), store.info(entry.rev()));
-        self.records.insert(record.place);
+        self.revs.clear();
     }
+}
 
-    pub(crate) fn records(&self) -> &RecordSet {
-        &self.records
-    }
+/// The records up to `compacted` that a finished compaction there leaves. Reads the whole index.
+pub(crate) fn kept_records(tree: &Tree, store: &View, compacted: i64) -> RecordSet {
+    VisibleRecords::of(tree, store, Visibility::Kept, compacted, compacted).unwrap_or_default()
 }
 
 /// The hash at the newest revision, in both ways.
@@ -151,11 +155,7 @@ pub struct NewestHash {
 
 impl NewestHash {
     pub(crate) fn of(tree: &Tree, store: &View, revision: i64, compacted: i64) -> Self {
-        let hash = |shown| {
-            let mut job = HashJob::new(tree.share(), store.clone(), shown, revision, compacted);
-            let hash = job.run();
-            (hash, job.nothing_shown)
-        };
+        let hash = |shown| hash_kv(tree, store, shown, revision, compacted);
         let (requested, nothing_shown) = hash(Visibility::Alive);
         let compacting = if nothing_shown {
             hash(Visibility::Kept).0
@@ -169,99 +169,87 @@ impl NewestHash {
     }
 }
 
-/// Computes a hash in steps.
-#[derive(Debug)]
-pub(crate) struct HashJob {
-    /// Emptied once it is examined: holding it costs memory while the writer goes on.
-    tree: SharedTree,
-    store: View,
-    compacted: i64,
+/// The hash at revision `at` of a store compacted at `compacted` (-1 if never), and whether it is that for no
+/// visible key. Reads the whole index.
+pub(crate) fn hash_kv(
+    tree: &Tree,
+    store: &View,
+    shown: Visibility,
     at: i64,
-    visible: VisibleRecords,
-    visible_done: bool,
-    /// No key is visible at `at`.
-    nothing_shown: bool,
-    next: Rev,
-    crc: u32,
-    combiner: Combiner,
+    compacted: i64,
+) -> (KvHash, bool) {
+    let visible = VisibleRecords::of(tree, store, shown, at, compacted);
+    let nothing_shown = visible.is_none() && at != compacted;
+    let older = match nothing_shown {
+        true => kept_records(tree, store, compacted),
+        false => visible.unwrap_or_default(),
+    };
+    let (mut all, mut budget) = (PartialHash::new(0..=at), usize::MAX);
+    all.step(store, &mut budget, |record| {
+        record.rev.main > compacted || (older.contains(record.place) && !record.tombstone)
+    });
+    (PartialHash::join(&[&all], at, compacted), nothing_shown)
 }
 
-impl HashJob {
-    /// The hash at revision `at` of a store compacted at `compacted` (-1 if never).
-    pub(crate) fn new(
-        tree: SharedTree,
-        store: View,
-        shown: Visibility,
-        at: i64,
-        compacted: i64,
-    ) -> Self {
-        // Without a compaction every entry is included.
-        let visible_done = compacted < 0;
-        HashJob {
-            tree: if visible_done {
-                SharedTree::default()
-            } else {
-                tree
-            },
-            store,
-            compacted,
-            at,
-            visible: VisibleRecords::new(shown, at, compacted),
-            visible_done,
-            nothing_shown: false,
-            next: Rev::MIN,
-            crc: crc::crc32c(b"key"),
-            combiner: Combiner::default(),
+/// The checksum of selected records of some main revisions, computed in steps. It holds no view.
+#[derive(Debug)]
+pub(crate) struct PartialHash {
+    next: Rev,
+    last: i64,
+    crc: u32,
+    bytes: usize,
+    combiner: Box<Combiner>,
+}
+
+impl PartialHash {
+    pub(crate) fn new(revisions: RangeInclusive<i64>) -> Self {
+        PartialHash {
+            next: Rev::new(*revisions.start(), 0),
+            last: *revisions.end(),
+            crc: 0,
+            bytes: 0,
+            combiner: Box::default(),
         }
     }
 
-    /// Examines up to `budget` entries and records and subtracts them from it. Returns the hash at
-    /// the end.
-    pub(crate) fn step(&mut self, budget: &mut usize) -> Option<KvHash> {
-        while !self.visible_done {
-            if !self.visible.step(&self.tree, &self.store, budget) {
-                return None;
-            }
-            if !self.visible.any && self.visible.at != self.compacted {
-                self.nothing_shown = true;
-                self.visible =
-                    VisibleRecords::new(Visibility::Kept, self.compacted, self.compacted);
-            } else {
-                self.visible_done = true;
-                self.tree = SharedTree::default();
-            }
-        }
-        for record in self.store.scan_infos(self.next) {
-            if record.rev.main > self.at {
-                break;
+    /// Examines up to `budget` records and subtracts them from it. Returns whether it is complete.
+    pub(crate) fn step(
+        &mut self,
+        store: &View,
+        budget: &mut usize,
+        includes: impl Fn(&RecordInfo) -> bool,
+    ) -> bool {
+        let ended = store.scan_infos(self.next).try_for_each(|record| {
+            if record.rev.main > self.last {
+                return ControlFlow::Break(true);
             }
             if *budget == 0 {
                 self.next = record.rev;
-                return None;
+                return ControlFlow::Break(false);
             }
             *budget -= 1;
-            let old = record.rev.main <= self.compacted;
-            let out = old && !self.visible.records.contains(record.place);
-            let at_mark = record.rev.main == self.compacted && record.tombstone;
-            if !out && !at_mark {
+            if includes(&record) {
                 self.crc = extend(&mut self.combiner, self.crc, &record);
+                self.bytes += record::bucket_key(record.rev, record.tombstone).1 + record.len;
             }
-        }
-        Some(KvHash {
-            hash: self.crc,
-            compact_revision: self.compacted,
-            hash_revision: self.at,
-        })
+            ControlFlow::Continue(())
+        });
+        ended.break_value().unwrap_or(true)
     }
 
-    /// Runs to the end.
-    pub(crate) fn run(&mut self) -> KvHash {
-        let mut budget = usize::MAX;
-        self.step(&mut budget).expect("the budget is not limited")
+    /// The hash of complete parts, oldest first.
+    pub(crate) fn join(parts: &[&PartialHash], at: i64, compacted: i64) -> KvHash {
+        let append = |crc, part: &&PartialHash| crc::combine(crc, part.crc, part.bytes);
+        KvHash {
+            hash: parts.iter().fold(crc::crc32c(BUCKET), append),
+            compact_revision: compacted,
+            hash_revision: at,
+        }
     }
 }
 
 /// Extends a CRC by one entry of the bucket. The record is not read, since its own CRC is known.
+#[inline]
 pub(crate) fn extend(combiner: &mut Combiner, crc: u32, record: &RecordInfo) -> u32 {
     let (key, len) = record::bucket_key(record.rev, record.tombstone);
     combiner.combine(crc::extend(crc, &key[..len]), record.crc, record.len)

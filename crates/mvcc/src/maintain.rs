@@ -1,18 +1,24 @@
 //! The physical work of compactions, done in steps between log entries.
 //!
-//! Compactions are processed in the order in which they were scheduled. For each, the hash of
-//! everything that it covers is computed first; then superseded entries are dropped from the index
-//! and released in the store, which frees their space later.
+//! Compactions are processed in the order in which they were scheduled. Each has three stages:
+//!
+//! 1. The records since the previous compaction are hashed, while all are there.
+//! 2. Superseded entries are dropped from the index and released in the store, which frees their space later.
+//! 3. The older records that are not released are hashed. These are the visible ones (see [`crate::hash`]), so
+//!    none is searched, and the index is read only where it has superseded entries.
+//!
+//! Invariant: a record is released if and only if the index has no entry for it.
 
 use crate::Mvcc;
-use crate::hash::{HashJob, Visibility};
+use crate::hash::{PartialHash, Visibility, hash_kv};
 use crate::index::PruneAt;
 use std::collections::VecDeque;
 use tenet_base::limits::COMPACTION_HASHES_MAX;
+use tenet_store::Rev;
 
 /// Entries that a compaction examines for each that is written: so many at first,
 const BUDGET_PER_ENTRY: u64 = 4;
-/// and so many more if the whole index is newer than its request. With its three passes, it then ends before
+/// and so many more if the whole index is newer than its request. With its two passes, it then ends before
 /// the index has grown by a quarter, and those that have waited for it end sooner.
 const LATE_BUDGET_PER_ENTRY: u64 = 128;
 
@@ -29,8 +35,17 @@ struct Scheduled {
 enum Stage {
     #[default]
     Idle,
-    Hash(Box<HashJob>, i64),
-    Prune(PruneAt, i64),
+    HashNewer(Hashing),
+    Prune(PruneAt, i64, Option<Hashing>),
+    HashOlder(Hashing),
+}
+
+/// The hash of a compaction, in its parts up to the previous compact revision and after it.
+#[derive(Debug)]
+struct Hashing {
+    of: Scheduled,
+    older: PartialHash,
+    newer: PartialHash,
 }
 
 /// The scheduled work and its progress.
@@ -64,7 +79,7 @@ impl Maintenance {
             !self.is_compacting(),
             "a compaction was resumed after others were scheduled"
         );
-        self.stage = Stage::Prune(PruneAt::default(), at);
+        self.stage = Stage::Prune(PruneAt::default(), at, None);
         self.added_entries = added_entries;
     }
 
@@ -84,6 +99,7 @@ pub(crate) struct Maintained {
 
 impl Mvcc {
     /// The entries that the index has had since the start, with those that were dropped.
+    #[inline]
     #[must_use]
     pub fn added_entries(&self) -> u64 {
         self.tree.entries() + self.dropped
@@ -106,47 +122,74 @@ impl Mvcc {
     pub(crate) fn maintain(&mut self, budget: usize) -> Maintained {
         let mut budget = budget.max(1);
         let mut changed = false;
-        while budget > 0 {
-            match std::mem::take(&mut self.maintenance.stage) {
-                Stage::Idle => {
-                    let Some(next) = self.maintenance.queue.pop_front() else {
-                        return Maintained {
-                            left: false,
-                            changed,
-                        };
-                    };
-                    self.maintenance.added_entries = next.added_entries;
-                    let (tree, store) = (self.tree.share(), self.store.view());
-                    let job = HashJob::new(tree, store, Visibility::Kept, next.at, next.before);
-                    self.maintenance.stage = Stage::Hash(Box::new(job), next.at);
-                }
-                Stage::Hash(mut job, at) => {
-                    self.maintenance.stage = match job.step(&mut budget) {
-                        None => Stage::Hash(job, at),
-                        Some(hash) => {
-                            self.hashes.push(hash);
-                            changed = true;
-                            Stage::Prune(PruneAt::default(), at)
-                        }
-                    };
-                }
-                Stage::Prune(from, at) => {
-                    let pruned = self.tree.prune(at, from, budget);
-                    changed |= !pruned.dropped.is_empty();
-                    self.dropped += pruned.dropped.len() as u64;
-                    for rev in pruned.dropped {
-                        self.store.release(rev);
-                    }
-                    budget = budget.saturating_sub(pruned.looked);
-                    if let Some(next) = pruned.next {
-                        self.maintenance.stage = Stage::Prune(next, at);
-                    }
-                }
-            }
+        while budget > 0 && self.maintenance.is_compacting() {
+            let dropped = self.dropped;
+            self.maintenance.stage = match std::mem::take(&mut self.maintenance.stage) {
+                Stage::Idle => self.begin_compaction(),
+                Stage::HashNewer(hashing) => self.hash_newer(hashing, &mut budget),
+                Stage::Prune(from, at, hashing) => match self.prune(from, at, &mut budget) {
+                    Some(next) => Stage::Prune(next, at, hashing),
+                    None => hashing.map_or(Stage::Idle, Stage::HashOlder),
+                },
+                Stage::HashOlder(hashing) => self.hash_older(hashing, &mut budget),
+            };
+            changed |= self.dropped > dropped || matches!(self.maintenance.stage, Stage::Idle);
         }
         Maintained {
-            left: true,
+            left: self.maintenance.is_compacting(),
             changed,
         }
+    }
+
+    fn begin_compaction(&mut self) -> Stage {
+        let Some(of) = self.maintenance.queue.pop_front() else {
+            return Stage::Idle;
+        };
+        self.maintenance.added_entries = of.added_entries;
+        let store = self.store.view();
+        let has_record = |first, last| {
+            let next = store.scan_infos(Rev::new(first, 0)).next();
+            next.is_some_and(|record| record.rev.main <= last)
+        };
+        // Without a record at that revision, no key may be visible, and the hash has another rule. It takes an
+        // imported history with a gap, so the stall does not matter.
+        if !has_record(of.at, of.at) && has_record(0, of.before) {
+            let (hash, _) = hash_kv(&self.tree, &store, Visibility::Kept, of.at, of.before);
+            self.hashes.push(hash);
+            return Stage::Prune(PruneAt::default(), of.at, None);
+        }
+        Stage::HashNewer(Hashing {
+            of,
+            older: PartialHash::new(0..=of.before),
+            newer: PartialHash::new(of.before + 1..=of.at),
+        })
+    }
+
+    fn hash_newer(&mut self, mut hashing: Hashing, budget: &mut usize) -> Stage {
+        match hashing.newer.step(&self.store.view(), budget, |_| true) {
+            true => Stage::Prune(PruneAt::default(), hashing.of.at, Some(hashing)),
+            false => Stage::HashNewer(hashing),
+        }
+    }
+
+    /// Returns where to continue.
+    fn prune(&mut self, from: PruneAt, at: i64, budget: &mut usize) -> Option<PruneAt> {
+        let pruned = self.tree.prune(at, from, *budget);
+        self.dropped += pruned.dropped.len() as u64;
+        self.store.release_all(&pruned.dropped);
+        *budget = budget.saturating_sub(pruned.looked);
+        pruned.next
+    }
+
+    fn hash_older(&mut self, mut hashing: Hashing, budget: &mut usize) -> Stage {
+        let (view, Hashing { of, older, newer }) = (self.store.view(), &mut hashing);
+        if !older.step(&view, budget, |record| {
+            !self.store.has_released(record.place)
+        }) {
+            return Stage::HashOlder(hashing);
+        }
+        self.hashes
+            .push(PartialHash::join(&[older, newer], of.at, of.before));
+        Stage::Idle
     }
 }

@@ -152,7 +152,7 @@ impl Mvcc {
     }
 
     /// Does about `budget_entries` index entries or records of background work: hashes what a
-    /// compaction covers, then drops what it supersedes. Returns whether any work is left. The
+    /// compaction covers, and drops what it supersedes. Returns whether any work is left. The
     /// result is published at once, or together with the next writes if some are not published yet.
     pub fn step_maintenance(&mut self, budget_entries: usize) -> bool {
         let done = self.maintain(budget_entries);
@@ -162,7 +162,7 @@ impl Mvcc {
         done.left
     }
 
-    /// Whether a scheduled compaction still has entries to drop.
+    /// Whether a scheduled compaction still has work to do.
     #[must_use]
     pub fn compaction_pending(&self) -> bool {
         self.maintenance.is_compacting()

@@ -1,7 +1,6 @@
 //! Measures the directories of keys.
 
 use crate::View;
-use crate::index::Position;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -29,19 +28,17 @@ impl View {
     #[must_use]
     pub fn directory_sizes(&self, depth: usize, max: usize) -> Vec<DirectorySize> {
         let mut measured = Measured::default();
-        let seen: ControlFlow<()> =
-            self.tree
-                .visit_entries(&Position::START, |key, entry, is_head| {
-                    if is_head {
-                        measured.enter(directory_of(key, depth), max);
-                    }
-                    let size = &mut measured.current;
-                    size.keys += u64::from(is_head && !entry.tombstone);
-                    size.revisions += 1;
-                    let info = self.store.info(entry.rev());
-                    size.bytes += info.map_or(0, |info| info.len as u64);
-                    ControlFlow::Continue(())
-                });
+        let seen: ControlFlow<()> = self.tree.visit_entries(&[], |key, entry, is_head| {
+            if is_head {
+                measured.enter(directory_of(key, depth), max);
+            }
+            let size = &mut measured.current;
+            size.keys += u64::from(is_head && !entry.tombstone);
+            size.revisions += 1;
+            let info = self.store.info(entry.rev());
+            size.bytes += info.map_or(0, |info| info.len as u64);
+            ControlFlow::Continue(())
+        });
         debug_assert!(seen.is_continue());
         measured.leave();
         let mut sizes: Vec<DirectorySize> = measured.others.into_values().collect();

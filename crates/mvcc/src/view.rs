@@ -1,6 +1,6 @@
 //! The readers' side of the key-value store: published views.
 
-use crate::hash::{self, CompactionHashes, HashJob, Visibility};
+use crate::hash::{self, CompactionHashes, Visibility};
 use crate::index::{KeyRange, PREFETCH_KEYS_MAX, SharedTree};
 use crate::range::Reader;
 use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
@@ -161,8 +161,14 @@ impl View {
         } else {
             revision
         };
-        let (tree, store) = (self.tree.clone(), self.store.clone());
-        Ok(HashJob::new(tree, store, Visibility::Alive, at, self.compacted).run())
+        Ok(hash::hash_kv(
+            &self.tree,
+            &self.store,
+            Visibility::Alive,
+            at,
+            self.compacted,
+        )
+        .0)
     }
 
     /// The hash at the newest revision, to be compared with those of other members.
@@ -181,7 +187,7 @@ impl View {
     #[must_use]
     pub fn hash_all(&self, crc: u32) -> u32 {
         let mut combiner = Combiner::default();
-        let begun = crc::extend(crc, b"key");
+        let begun = crc::extend(crc, hash::BUCKET);
         self.export()
             .infos()
             .fold(begun, |crc, info| hash::extend(&mut combiner, crc, &info))

@@ -1,17 +1,21 @@
 //! The directory of a segment: its records and where each one ends.
 //!
 //! It takes 8 bytes per record if every revision from the first to the last has exactly one, as
-//! single puts do, 12 once a rewrite has left some out, and 16 with sub-revisions. Main revisions are
+//! single puts do, 12.5 once a rewrite has left some out, and 16.5 with sub-revisions. Main revisions are
 //! kept as the distance from the segment's first, so a segment spans at most 2^32 of them.
 
 use crate::Rev;
+use crate::buckets::Buckets;
 use std::ops::Range;
+use tenet_base::cache_lines::prefetch;
 use tenet_base::search::partition_point;
 
 /// Bytes counted for each record in addition to its own.
 pub(crate) const SLOT_BYTES: usize = 16;
 /// Maximum bytes of all records in a segment.
 pub(crate) const DATA_BYTES_MAX: usize = (TOMBSTONE - 1) as usize;
+/// The most records that are prefetched for one search.
+const PREFETCHED_RECORDS_MAX: usize = 32;
 /// The bit of [`End::end`] that marks a tombstone.
 const TOMBSTONE: u32 = 1 << 31;
 
@@ -72,6 +76,8 @@ pub(crate) struct Directory {
     span: u64,
     ends: Box<[End]>,
     revs: Revs,
+    /// Those of the distances.
+    buckets: Buckets,
 }
 
 impl End {
@@ -134,6 +140,7 @@ impl Directory {
             first,
             span: u64::from(distance) + 1,
             ends,
+            buckets: Buckets::of(&revs.distances),
             // The copy has no spare capacity.
             revs: revs.clone(),
         })
@@ -201,11 +208,14 @@ impl Directory {
     /// The position of the record at `rev`.
     #[inline]
     pub(crate) fn find(&self, rev: Rev) -> Option<usize> {
-        let at = match self.revs.distances.is_empty() {
-            true => usize::try_from(rev.main.checked_sub(self.first.main)?).ok()?,
-            false => self.lower_bound(rev),
-        };
-        (at < self.len() && self.rev(at) == rev).then_some(at)
+        self.find_among(self.candidates(rev), rev)
+    }
+
+    /// The second half of [`Directory::find`].
+    #[inline]
+    pub(crate) fn find_among(&self, candidates: Range<usize>, rev: Rev) -> Option<usize> {
+        let at = self.lower_bound_among(candidates.clone(), rev);
+        (at < candidates.end && self.rev(at) == rev).then_some(at)
     }
 
     /// The position of the first record after `rev`.
@@ -215,52 +225,52 @@ impl Directory {
     }
 
     /// The position of the first record at or after `rev`.
-    ///
-    /// Main revisions are nearly dense, so the position is estimated from the distance and the
-    /// search gallops from there: usually two probes instead of a dozen cache misses.
     pub(crate) fn lower_bound(&self, rev: Rev) -> usize {
-        if rev <= self.first {
-            return 0;
+        self.lower_bound_among(self.candidates(rev), rev)
+    }
+
+    /// Prefetches what [`Directory::candidates`] reads.
+    #[inline]
+    pub(crate) fn prefetch_bucket(&self, rev: Rev) {
+        self.buckets
+            .prefetch(rev.main.wrapping_sub(self.first.main) as u32);
+    }
+
+    /// The first half of a search: the positions that may have `rev`, or between which it belongs. They are
+    /// prefetched, so the second half should wait until other searches have begun.
+    #[inline]
+    pub(crate) fn candidates(&self, rev: Rev) -> Range<usize> {
+        if rev.main < self.first.main {
+            return 0..0;
+        } else if rev.main > self.last_main() {
+            return self.len()..self.len();
         }
-        let n = self.len();
-        let Some(distance) = u32::try_from(rev.main - self.first.main)
-            .ok()
-            .filter(|&distance| u64::from(distance) < self.span)
-        else {
-            return n;
+        let distance = (rev.main - self.first.main) as u32;
+        let found = match self.revs.distances.is_empty() {
+            true => distance as usize..distance as usize + 1,
+            false => self.buckets.around(distance).unwrap_or(0..self.len()),
         };
-        let guess = (u64::from(distance) * n as u64 / self.span) as usize;
-        let before = |at: usize| self.rev(at) < rev;
-        let (mut low, mut high, mut step) = (guess, guess, 1);
-        if before(guess) {
-            // The result is in (low, high].
-            high = loop {
-                let next = low + step;
-                if next >= n {
-                    break n;
-                }
-                if !before(next) {
-                    break next;
-                }
-                low = next;
-                step *= 2;
-            };
-            low += 1;
-        } else {
-            // The result is in [low, high].
-            low = loop {
-                if high < step {
-                    break 0;
-                }
-                let next = high - step;
-                if before(next) {
-                    break next + 1;
-                }
-                high = next;
-                step *= 2;
-            };
+        if found.len() <= PREFETCHED_RECORDS_MAX {
+            prefetch(self.revs.distances.get(found.clone()).unwrap_or_default());
+            prefetch(self.revs.subs.get(found.clone()).unwrap_or_default());
+            prefetch(&self.ends[found.start.saturating_sub(1)..found.end]);
         }
-        partition_point(low..high, before)
+        found
+    }
+
+    #[inline]
+    fn lower_bound_among(&self, candidates: Range<usize>, rev: Rev) -> usize {
+        // A search by one number has no branches.
+        let distances = self
+            .revs
+            .distances
+            .get(candidates.clone())
+            .unwrap_or_default();
+        let is_older = |distance: &u32| self.first.main + i64::from(*distance) < rev.main;
+        let start = candidates.start + distances.partition_point(is_older);
+        // Each record of that revision before it has another sub-revision.
+        let end = candidates.end.min(start.saturating_add(rev.sub as usize));
+        partition_point(start..end, |at| self.rev(at) < rev)
     }
 }
 
@@ -347,6 +357,7 @@ impl DirectoryBuilder {
             span: u64::from(self.revs.distance(self.len() - 1)) + 1,
             ends: self.ends.as_slice().into(),
             revs: self.revs.clone(),
+            buckets: Buckets::of(&self.revs.distances),
         };
         self.ends.clear();
         self.revs.distances.clear();

@@ -420,6 +420,7 @@ impl Job {
 }
 
 /// Whether a bit is set, in a set that may be shorter.
+#[inline]
 pub(crate) fn bit(bits: &[u64], at: usize) -> bool {
     bits.get(at / 64)
         .is_some_and(|word| word & (1 << (at % 64)) != 0)

@@ -14,6 +14,7 @@
 //!
 //! This crate knows nothing of keys, of their versions, or of when a record is superseded.
 
+mod buckets;
 mod buffers;
 pub mod chunk;
 mod directory;

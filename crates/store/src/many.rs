@@ -30,11 +30,10 @@ impl View {
     pub fn read_many(&self, revs: &[Rev], mode: ReadMode) -> Result<Vec<Option<Bytes>>, ReadError> {
         let mut found = vec![None; revs.len()];
         let mut wanted = Vec::with_capacity(revs.len());
-        for (position, rev) in revs.iter().enumerate() {
-            let place = self.place(*rev);
-            wanted.extend(place.map(|(segment, at)| Wanted {
-                segment,
-                at,
+        for (position, place) in self.places(revs).enumerate() {
+            wanted.extend(place.map(|place| Wanted {
+                segment: place.segment as usize,
+                at: place.slot as usize,
                 position,
             }));
         }

@@ -14,6 +14,7 @@
 //! Only one job runs at a time.
 
 mod garbage;
+mod released;
 mod spill;
 mod unindexed;
 
@@ -23,15 +24,15 @@ use crate::buffers::Buffers;
 use crate::directory::DATA_BYTES_MAX;
 use crate::file::{FileId, FileKind};
 use crate::hints::Hints;
-use crate::job::{Done, Job, SideContents, Source, bit};
+use crate::job::{Done, Job, SideContents, Source};
 use crate::manifest::Manifest;
-use crate::record_set::RecordSet;
 use crate::scrub::{Part, Pass, ScrubStep, Scrubbed};
 use crate::segment::{Segment, SegmentBuilder};
 use crate::view::{Placed, View};
 use crate::{ReadError, Records, Rev, StoreSize};
 use bytes::{Bytes, BytesMut};
 use garbage::{HURRY_SHARE, HalfEmpty};
+use released::Released;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -45,35 +46,6 @@ const MERGE_FANIN: usize = 8;
 const LARGE_SEGMENT_BYTES: usize = 32 * 1024;
 /// Target size of a file, if there is space.
 pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
-
-/// The released records of one sealed segment.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Released {
-    /// One bit per record; empty while none is released.
-    bits: Vec<u64>,
-    records: usize,
-    bytes: u64,
-}
-
-impl Released {
-    fn contains(&self, at: usize) -> bool {
-        bit(&self.bits, at)
-    }
-
-    /// Marks a record as released. Returns whether it was not yet.
-    fn insert(&mut self, at: usize, segment: &Segment) -> bool {
-        if self.bits.is_empty() {
-            self.bits.resize(segment.directory().len().div_ceil(64), 0);
-        }
-        if self.contains(at) {
-            return false;
-        }
-        self.bits[at / 64] |= 1 << (at % 64);
-        self.records += 1;
-        self.bytes += segment.record_bytes(at);
-        true
-    }
-}
 
 /// What the store remembers of a running job.
 #[derive(Debug, Default)]
@@ -115,6 +87,8 @@ pub struct Store {
     /// The files of another store that the first flush of this one replaces.
     superseded: Option<Vec<(FileKind, FileId)>>,
     hurry: bool,
+    /// The files have not changed since the last search for small ones, which is too long for every batch.
+    has_searched_small: bool,
     /// Target size of a rewritten file.
     file_bytes: u64,
     /// The current pass of the scrub.
@@ -194,6 +168,7 @@ impl Store {
             appended_since_index: 0,
             superseded: None,
             hurry: false,
+            has_searched_small: false,
             file_bytes: FILE_BYTES,
             pass: None,
             damaged_frames: BTreeSet::new(),
@@ -250,60 +225,6 @@ impl Store {
     pub fn view(&mut self) -> View {
         self.end_batch();
         self.list.clone()
-    }
-
-    /// Releases a record: no reader of later views needs it, so its space can be freed.
-    ///
-    /// # Panics
-    /// If there is no such record or it was released before: the index and the store disagree.
-    pub fn release(&mut self, rev: Rev) {
-        let in_tail = |store: &Self| {
-            let first = store.list.tail.first();
-            first.is_some_and(|placed| placed.first <= rev)
-        };
-        if in_tail(self) || !self.pending.is_empty() {
-            self.end_batch();
-            if in_tail(self) {
-                self.seal_tail();
-            }
-        }
-        let Some((number, at)) = self.list.place(rev) else {
-            panic!(
-                "record {rev} was released but does not exist: the index and the store disagree"
-            );
-        };
-        assert!(
-            self.mark_released(number, at),
-            "record {rev} was released twice: the index and the store disagree"
-        );
-    }
-
-    fn mark_released(&mut self, number: usize, at: usize) -> bool {
-        let segment = &self.list.sealed[number].segment;
-        let new = self.released[number].insert(at, segment);
-        if new {
-            let bytes = segment.record_bytes(at);
-            self.released_bytes += bytes;
-            self.releases += 1;
-            if number < self.stored {
-                self.files.live_bytes -= bytes;
-            }
-        }
-        new
-    }
-
-    /// Completes a recovery: `live` holds the places, in the last view, of all records that are
-    /// still needed, and `behind_index` is how many of them the durable index lacks. All other
-    /// records are released; no durable index names them, so their space can be freed at once.
-    pub fn recovered(&mut self, live: &RecordSet, behind_index: u64) {
-        for number in 0..self.list.sealed.len() {
-            let len = self.list.sealed[number].segment.directory().len();
-            for at in live.lacking(number, len) {
-                self.mark_released(number, at);
-            }
-        }
-        self.droppable = self.releases;
-        self.appended_since_index = behind_index;
     }
 
     /// The space that the store takes, in total and by records that are not released.
@@ -426,7 +347,7 @@ impl Store {
     /// Whether a rewrite would free much space, but needs a new durable index first.
     #[must_use]
     pub fn wants_index(&self) -> bool {
-        self.droppable < self.releases && self.rewrite_range().is_some()
+        self.droppable < self.releases && self.wasteful().is_some()
     }
 
     /// Whether released records take so much space that there is more to do: files to rewrite or,
@@ -461,8 +382,8 @@ impl Store {
         self.files
     }
 
-    /// Starts a rewrite of the files with the most released records. `None` if there is too little
-    /// to gain from those that the durable index no longer names.
+    /// Starts a rewrite of small files, or else of those with the most released records. `None` if there is too
+    /// little to gain from the records that the durable index no longer names.
     pub fn rewrite(&mut self) -> Option<Job> {
         if self.job.is_some() {
             return None;
@@ -470,15 +391,20 @@ impl Store {
         if let Some(number) = self.damaged_frame() {
             return Some(self.begin_rewrite(number..number + 1, Vec::new()));
         }
-        if self.droppable < self.releases {
-            let range = self.half_empty_range()?;
-            let left_out = range.clone().map(|at| Some(self.unnamed(at)?.bits.clone()));
-            return Some(self.begin_rewrite(range, left_out.collect::<Option<_>>()?));
-        }
-        let range = self.rewrite_range()?;
-        let released = self.released[range.clone()].iter();
-        let left_out = released.map(|released| released.bits.clone()).collect();
-        Some(self.begin_rewrite(range, left_out))
+        let searches = !self.hurry && !std::mem::replace(&mut self.has_searched_small, true);
+        let drops_all = self.droppable >= self.releases;
+        let range = match searches.then(|| self.small()).flatten() {
+            Some(small) => small,
+            None if drops_all => self.wasteful()?,
+            None => self.half_empty_range()?,
+        };
+        let left_out = range.clone().map(|at| match drops_all {
+            true => self.released[at].bits.clone(),
+            false => self
+                .unnamed(at)
+                .map_or(Vec::new(), |some| some.bits.clone()),
+        });
+        Some(self.begin_rewrite(range, left_out.collect()))
     }
 
     /// A file to be rewritten because its header, directory or footer is damaged.
@@ -540,13 +466,6 @@ impl Store {
         damage.records.iter().any(|rev| !self.is_released(*rev))
     }
 
-    fn is_released(&self, rev: Rev) -> bool {
-        self.list
-            .place(rev)
-            .and_then(|(number, at)| Some(self.released.get(number)?.contains(at)))
-            .unwrap_or(true)
-    }
-
     /// Whether the manifest and the side files must be written again because one of them is
     /// damaged on disk.
     #[must_use]
@@ -593,6 +512,7 @@ impl Store {
         Arc::make_mut(&mut self.list.sealed).splice(replaced.clone(), placed);
         self.released.splice(replaced, new);
         self.files = self.count_files();
+        self.has_searched_small = false;
         self.damaged_sides &= !wrote_index;
         self.manifest = manifest;
         self.hints.files = hinted;
@@ -617,41 +537,6 @@ impl Store {
 
     fn end_job(&mut self) -> Begun {
         self.job.take().expect("a job ended, but none is running")
-    }
-
-    /// Checks that every old record is in the new files or was released, and carries over the
-    /// releases made since the job began.
-    fn carry_over(&mut self, old: &Range<usize>, new: &[Segment], released: &mut [Released]) {
-        let (mut file, mut at) = (0, 0);
-        for number in old.clone() {
-            let segment = &self.list.sealed[number].segment;
-            for slot in 0..segment.directory().len() {
-                let rev = segment.directory().rev(slot);
-                let gone = self.released[number].contains(slot);
-                if new.get(file).is_some_and(|n| at == n.directory().len()) {
-                    file += 1;
-                    at = 0;
-                }
-                let kept = new.get(file).filter(|n| n.directory().rev(at) == rev);
-                let Some(kept) = kept else {
-                    assert!(
-                        gone,
-                        "record {rev} is missing in the file that was written for it"
-                    );
-                    self.released_bytes -= segment.record_bytes(slot);
-                    continue;
-                };
-                if gone {
-                    released[file].insert(at, kept);
-                }
-                at += 1;
-            }
-        }
-        let all = file == new.len() || (file + 1 == new.len() && at == new[file].directory().len());
-        assert!(
-            all,
-            "a new file holds records that are in none of the old ones"
-        );
     }
 
     pub(crate) fn count_files(&self) -> StoreSize {

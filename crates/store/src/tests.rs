@@ -194,6 +194,16 @@ impl World {
                 (data.len(), found.crc, found.place)
             );
         }
+        let near = |rev: &Rev| [*rev, Rev::new(rev.main + 1, 0), Rev::new(rev.main, 9)];
+        let revs = Vec::from_iter(
+            shown
+                .keys()
+                .rev()
+                .flat_map(near)
+                .chain([Rev::MIN, Rev::MAX]),
+        );
+        let one_by_one = revs.iter().map(|rev| Some(view.info(*rev)?.place));
+        assert!(view.places(&revs).eq(one_by_one));
         let infos: Vec<Rev> = view.scan_infos(Rev::MIN).map(|info| info.rev).collect();
         assert!(infos.iter().eq(shown.keys()));
         assert_eq!(self.store.file_size(), self.store.count_files());
@@ -456,6 +466,34 @@ fn many_small_files_become_few() {
     let view = world.store.view();
     assert!(view.sealed.len() <= 8, "{} segments", view.sealed.len());
     world.check();
+}
+
+/// Of each file a record stays, the newest file is large, and the index always names a released record.
+#[test]
+fn the_remains_of_old_files_are_merged_while_compactions_go_on() {
+    let mut world = World::new(16);
+    let mut large = None;
+    for _ in 0..14 {
+        world.append(2);
+        let rev = Rev::new(world.next, 0);
+        world
+            .store
+            .append(rev, false, |out| *out = vec![0; 9 << 20]);
+        world.next += 1;
+        world.store.release_all(large.replace(rev).as_slice());
+        world.flush(true);
+        world
+            .store
+            .release(world.model.pop_last().expect("just appended").0);
+        while let Some(job) = world.store.rewrite() {
+            run(job, &mut world.store, &mut world.disk);
+            // This fails if the index names a record that was left out.
+            reopen(&world.disk).expect("a store");
+        }
+        assert!(world.store.view().sealed.len() <= 8);
+    }
+    let shown = contents(&world.store.view());
+    assert!(world.model.iter().all(|(rev, data)| shown[rev] == *data));
 }
 
 #[test]

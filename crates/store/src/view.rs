@@ -4,6 +4,7 @@ use crate::overlap::Overlapped;
 use crate::segment::{Block, Place, Record, RecordInfo, Segment};
 use crate::{ReadError, ReadMode, RecordSet, Records, Rev};
 use bytes::Bytes;
+use std::array::from_fn;
 use std::sync::Arc;
 use tenet_base::cores::{Cores, map_in_order};
 
@@ -12,6 +13,8 @@ use tenet_base::cores::{Cores, map_in_order};
 pub(crate) const READ_BYTES: (usize, usize) = (8 * 1024, 256 * 1024);
 /// Bytes of unwanted records in a row that a scan reads, since another read would cost more.
 const GAP_BYTES_MAX: usize = 32 * 1024;
+/// Searches for records whose cache misses overlap.
+const SEARCHES_AT_ONCE: usize = 16;
 
 /// A segment in a list, with its first revision close by for searches.
 #[derive(Clone, Debug)]
@@ -104,18 +107,26 @@ impl View {
         Some(self.segment(number)?.info(number, at))
     }
 
-    /// The place of the record at `rev`. The segment of `near` is tried first.
-    #[inline]
-    #[must_use]
-    pub fn place_near(&self, rev: Rev, near: Option<Place>) -> Option<Place> {
-        let beside = near.and_then(|near| {
-            let number = near.segment as usize;
-            Some((number, self.segment(number)?.directory().find(rev)?))
+    /// The place of the record at each of `revs`. Faster than single searches, since several run at once.
+    pub fn places(&self, revs: &[Rev]) -> impl Iterator<Item = Option<Place>> {
+        revs.chunks(SEARCHES_AT_ONCE)
+            .flat_map(|group| self.places_of_group(group).into_iter().take(group.len()))
+    }
+
+    fn places_of_group(&self, revs: &[Rev]) -> [Option<Place>; SEARCHES_AT_ONCE] {
+        let segments: [_; SEARCHES_AT_ONCE] = from_fn(|at| {
+            let number = self.segment_of(*revs.get(at)?)?;
+            let directory = self.segment(number)?.directory();
+            directory.prefetch_bucket(revs[at]);
+            Some((number as u32, directory))
         });
-        let (number, at) = beside.or_else(|| self.place(rev))?;
-        Some(Place {
-            segment: number as u32,
-            slot: at as u32,
+        let candidates: [_; SEARCHES_AT_ONCE] = from_fn(|at| {
+            segments[at].map_or(0..0, |(_, directory)| directory.candidates(revs[at]))
+        });
+        from_fn(|at| {
+            let (segment, directory) = segments[at]?;
+            let slot = directory.find_among(candidates[at].clone(), revs[at])? as u32;
+            Some(Place { segment, slot })
         })
     }
 

@@ -250,7 +250,7 @@ impl Inner {
     /// Prefetches the reference counts that a copy or a drop changes, since each atomic operation waits for its
     /// cache miss.
     #[inline]
-    fn prefetch_counts(&self) {
+    pub(super) fn prefetch_counts(&self) {
         prefetch_start(&*self.seps.items);
         prefetch_start(&*self.seps.bytes);
         for child in &self.children {

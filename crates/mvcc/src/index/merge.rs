@@ -30,6 +30,30 @@ impl Leaf {
         }
     }
 
+    /// The entries that a copy would have, of a leaf whose recent writes are all overwrites.
+    #[inline]
+    pub(super) fn list_entries(&self, list: &mut Vec<Entry>) {
+        let overwrites = || self.recent().all().overwrites();
+        let [mut counts, mut heads] = [[0u8; LEAF_ENTRIES_MAX]; 2];
+        overwrites().for_each(|one| counts[usize::from(one.key)] += 1);
+        list.resize(self.len(), Entry::first(Rev::MIN));
+        // From the back, leaving a gap before each key that was overwritten.
+        let mut gaps = self.recent().len();
+        let mut later_key = None;
+        for at in (0..self.entries().len()).rev() {
+            let entry = self.entries().at(at);
+            let key = usize::from(entry.key);
+            let later = later_key.replace(key).unwrap_or(key);
+            gaps -= usize::from(counts[later]) * usize::from(later != key);
+            (list[at + gaps], heads[key]) = (entry, (at + gaps) as u8);
+        }
+        for one in overwrites() {
+            let head = &mut heads[usize::from(one.key)];
+            *head -= 1;
+            list[usize::from(*head)] = one.entry(&list[usize::from(*head) + 1], 1);
+        }
+    }
+
     /// A copy with all recent writes among its entries, and with a new head for the key at `place`. It may be
     /// too large.
     pub(super) fn with_head(&self, place: KeyPlace<'_>, entry: Entry) -> Leaf {

@@ -59,7 +59,7 @@ use std::sync::Arc;
 use summary::{Flag, SharedSummary, Summary};
 use tenet_base::cache_lines::prefetch_start;
 use tenet_store::Rev;
-pub(crate) use visit::{Leaves, Position, WholeLeaf};
+pub(crate) use visit::{Leaves, WholeLeaf};
 
 /// Maximum entries of a leaf. Larger leaves cost more to copy, smaller ones more to find. Unit
 /// tests use small nodes, so that small histories make deep trees; integration tests use the real

@@ -9,9 +9,10 @@
 //!
 //! Nodes are rebuilt, not edited, so unchanged ones stay shared with the readers' trees.
 
-use super::inner::{Sep, SepRef};
+use super::inner::SepRef;
 use super::{
-    Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf, Node, Tree,
+    Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf, Node,
+    Summary, Tree,
 };
 use tenet_store::Rev;
 
@@ -59,6 +60,7 @@ impl Tree {
             found: from.found,
             tombstones: from.tombstone.into_iter().collect(),
             dropped: Vec::new(),
+            entries: Vec::new(),
             stop: None,
         };
         let change = prune.child(&self.root, Some((&from.key, from.rev)), None);
@@ -112,6 +114,8 @@ struct Prune {
     found: bool,
     tombstones: Vec<(Vec<u8>, Rev)>,
     dropped: Vec<Rev>,
+    /// Space for those of a leaf.
+    entries: Vec<Entry>,
     stop: Option<PruneAt>,
 }
 
@@ -123,15 +127,19 @@ impl Prune {
         upper: Option<SepRef<'_>>,
     ) -> Change {
         if !child.has_superseded() {
-            let last = match &child.node {
-                Node::Leaf(leaf) => leaf.entries().iter().next_back(),
-                Node::Inner(inner) => inner.last_leaf().entries().iter().next_back(),
-            };
-            self.found = last.is_some_and(|entry| entry.main <= self.at);
+            // Only the history of its last key needs to know, and its nodes are not in the cache.
+            self.found = upper.is_some_and(|upper| upper.is_inside_key())
+                && last_entry(child).is_some_and(|entry| entry.main <= self.at);
             self.looked += 1;
             return Change::None;
         }
         match &child.node {
+            // With the keys as they are, one copy is enough.
+            Node::Leaf(leaf)
+                if from.is_none() && leaf.recent().all().new_keys().next().is_none() =>
+            {
+                self.leaf(leaf, None, upper)
+            }
             Node::Leaf(leaf) => self.leaf(&leaf.as_of(Rev::MAX), from, upper),
             Node::Inner(inner) => self.inner(inner, from, upper),
         }
@@ -156,6 +164,13 @@ impl Prune {
                 });
                 break;
             }
+            if let Some(next) = inner.children[at + 1..]
+                .iter()
+                .find(|next| next.has_superseded())
+                .filter(|_| child.has_superseded())
+            {
+                next.node.prefetch();
+            }
             match self.child(child, from.filter(|_| at == start), inner.upper(at, upper)) {
                 Change::None => {}
                 Change::To(child) => changes.push((at, Some(child))),
@@ -172,29 +187,31 @@ impl Prune {
         upper: Option<SepRef<'_>>,
     ) -> Change {
         let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
-        let len = leaf.entries().len();
-        self.looked += len - start;
-        let mut current = leaf.key_number_before(start);
-        let mut kept = Vec::with_capacity(len);
-        kept.extend(leaf.entries().range(0..start));
-        for entry in leaf.entries().range(start..len) {
-            if current != Some(entry.key) {
-                current = Some(entry.key);
-                self.found = false;
-            }
+        let mut entries = std::mem::take(&mut self.entries);
+        leaf.list_entries(&mut entries);
+        self.looked += entries.len() - start;
+        let (mut current, mut kept) = (leaf.key_number_before(start), start);
+        for at in start..entries.len() {
+            let entry = entries[at];
+            self.found &= current.replace(entry.key) == Some(entry.key);
             if self.keeps(leaf, &entry, upper) {
-                kept.push(entry);
+                entries[kept] = entry;
+                kept += 1;
             } else {
                 self.dropped.push(entry.rev());
             }
         }
-        if kept.is_empty() {
-            return Change::Gone;
-        }
-        if kept.len() == len {
-            return Change::None;
-        }
-        Change::To(Child::new(leaf.with_only(&mut kept)))
+        let change = match kept {
+            0 => Change::Gone,
+            _ if kept == entries.len() => Change::None,
+            _ => {
+                let leaf = leaf.with_only(&mut entries[..kept]);
+                let sum = Summary::of(entries[..kept].iter().copied(), leaf.continues());
+                Change::To(Child::with_summary(sum, leaf.into()))
+            }
+        };
+        self.entries = entries;
+        change
     }
 
     /// Decides whether to keep an entry. Must be called in order.
@@ -214,6 +231,13 @@ impl Prune {
             self.tombstones.push((leaf.last_key(), entry.rev()));
         }
         goes_on
+    }
+}
+
+fn last_entry(child: &Child) -> Option<Entry> {
+    match &child.node {
+        Node::Leaf(leaf) => leaf.entries().iter().next_back(),
+        Node::Inner(inner) => inner.last_leaf().entries().iter().next_back(),
     }
 }
 
@@ -252,9 +276,10 @@ fn rebuild(inner: &Inner, changes: Vec<(usize, Option<Child>)>) -> Change {
     if changes.is_empty() {
         return Change::None;
     }
+    inner.prefetch_counts();
     let mut changes = changes.into_iter().peekable();
     // Each child with the separator before it, which the first one does not need.
-    let mut seps: Vec<Sep> = Vec::with_capacity(inner.children.len());
+    let mut seps = Vec::with_capacity(inner.children.len());
     let mut children: Vec<Child> = Vec::with_capacity(inner.children.len());
     let mut last_changed = false;
     for (at, child) in inner.children.iter().enumerate() {
@@ -280,7 +305,7 @@ fn rebuild(inner: &Inner, changes: Vec<(usize, Option<Child>)>) -> Change {
             *last = joined;
             last_changed = true;
         } else {
-            seps.push(sep.to_sep());
+            seps.push(sep);
             children.push(child);
             last_changed = is_changed;
         }
@@ -288,9 +313,7 @@ fn rebuild(inner: &Inner, changes: Vec<(usize, Option<Child>)>) -> Change {
     if children.is_empty() {
         return Change::Gone;
     }
-    children.shrink_to_fit();
-    let seps = seps.iter().map(Sep::as_ref);
-    Change::To(Child::new(Inner::build(seps, children)))
+    Change::To(Child::new(Inner::build(seps.iter().copied(), children)))
 }
 
 /// Joins two neighbours into one node, if that stays a quarter below the maximum size.

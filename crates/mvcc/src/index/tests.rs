@@ -3,7 +3,7 @@
 use super::check::{Shape, check, totals};
 use super::{
     Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, LEAF_ENTRIES_MAX, Leaves, Node, Path,
-    Position, PruneAt, SharedTree, Tree, filled,
+    PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,11 +123,13 @@ impl Twin {
         }
     }
 
-    fn compare_entries(&self, from: &[u8], rev: Rev) {
-        let expected: Vec<_> = self.model.range((from.to_vec(), Reverse(rev))..).collect();
+    fn compare_entries(&self, from: &[u8]) {
+        let expected: Vec<_> = self
+            .model
+            .range((from.to_vec(), Reverse(Rev::MAX))..)
+            .collect();
         let mut at = 0;
-        let start = Position::of(from, &Entry::new(rev, 0, 0, false));
-        let _: ControlFlow<()> = self.tree.visit_entries(&start, |key, entry, head| {
+        let _: ControlFlow<()> = self.tree.visit_entries(from, |key, entry, head| {
             let (key_there, Reverse(rev)) = expected[at].0;
             assert_eq!(key, key_there);
             assert_eq!(plain(entry), *expected[at].1);
@@ -173,7 +175,7 @@ impl Twin {
             self.compare_range(KeyRange::One(&a), at);
             let found = self.tree.find(&a, at);
             assert_eq!(found.as_ref().map(plain), self.find(&a, at).copied());
-            self.compare_entries(&a, Rev::new(at, 0));
+            self.compare_entries(&a);
         }
         shape
     }

@@ -82,17 +82,17 @@ impl Tree {
         }
     }
 
-    /// Calls `see` with every entry from a position on, in order, with its key and whether it is
+    /// Calls `see` with every entry from key `from` on, in order, with its key and whether it is
     /// the key's head.
     pub(crate) fn visit_entries<B>(
         &self,
-        from: &Position,
+        from: &[u8],
         mut see: impl FnMut(&[u8], &Entry, bool) -> ControlFlow<B>,
     ) -> ControlFlow<B> {
         entries(
             &self.root.node,
             self.newest,
-            Some((&from.key, from.rev)),
+            Some(from),
             &mut Vec::with_capacity(USUAL_KEY_BYTES),
             &mut see,
         )
@@ -162,52 +162,21 @@ impl WholeLeaf {
     }
 }
 
-/// A position in the index, from which an iteration can continue later.
-#[derive(Clone, Debug)]
-pub(crate) struct Position {
-    key: Vec<u8>,
-    rev: Rev,
-}
-
-impl Position {
-    /// Before every entry.
-    pub(crate) const START: Position = Position {
-        key: Vec::new(),
-        rev: Rev::MAX,
-    };
-
-    /// Before every entry of `key`.
-    pub(crate) fn at_key(key: &[u8]) -> Self {
-        Position {
-            key: key.to_vec(),
-            rev: Rev::MAX,
-        }
-    }
-
-    /// The position of `entry` of `key`.
-    pub(crate) fn of(key: &[u8], entry: &Entry) -> Self {
-        Position {
-            key: key.to_vec(),
-            rev: entry.rev(),
-        }
-    }
-}
-
 /// `key` is space for each key.
 fn entries<B>(
     node: &Node,
     newest: Rev,
-    from: Option<(&[u8], Rev)>,
+    from: Option<&[u8]>,
     key: &mut Vec<u8>,
     see: &mut impl FnMut(&[u8], &Entry, bool) -> ControlFlow<B>,
 ) -> ControlFlow<B> {
     match node {
         Node::Leaf(leaf) => {
             let leaf = leaf.as_of(newest);
-            let start = from.map_or(0, |(key, rev)| leaf.lower_bound(key, rev));
+            let start = from.map_or(0, |key| leaf.lower_bound(key, Rev::MAX));
             let mut before = leaf.key_number_before(start);
             let mut keys = leaf.keys();
-            if let Some((from, _)) = from
+            if let Some(from) = from
                 && start < leaf.entries().len()
             {
                 keys.take(leaf.entries().key(start).into());
@@ -224,7 +193,7 @@ fn entries<B>(
             }
         }
         Node::Inner(inner) => {
-            let start = from.map_or(0, |(key, rev)| inner.child_at(key, rev));
+            let start = from.map_or(0, |key| inner.child_of_head(key));
             for (at, child) in inner.children.iter().enumerate().skip(start) {
                 entries(&child.node, newest, from.filter(|_| at == start), key, see)?;
             }

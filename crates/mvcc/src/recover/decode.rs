@@ -122,6 +122,7 @@ fn entries(
         merge.push(reader.key(), step)?;
         (last_rev, cursor.rest) = (rev, reader.rest);
     }
+    names.search(numbering)?;
     Ok(Body::Entries(merge.finish(next)?, names))
 }
 

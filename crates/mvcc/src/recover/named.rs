@@ -49,8 +49,10 @@ pub(super) struct Names {
     /// The numbers of marks, and those of them that are named as tombstones.
     marked: Vec<u32>,
     marked_tombstones: Vec<u32>,
-    /// The records without a mark, and whether they are named as tombstones.
-    found: Vec<(Rev, Place, bool)>,
+    /// The records without a mark, whether each is named as a tombstone, and its place.
+    searched: Vec<Rev>,
+    as_tombstones: Vec<bool>,
+    places: Vec<Place>,
 }
 
 impl Names {
@@ -63,7 +65,7 @@ impl Names {
         tombstone: bool,
     ) -> Result<(), String> {
         let Some(number) = numbering.number_of(rev) else {
-            return self.search(numbering, rev, tombstone);
+            return self.push_unmarked(numbering.newest, rev, tombstone);
         };
         self.marked.push(number);
         if tombstone {
@@ -72,19 +74,21 @@ impl Names {
         Ok(())
     }
 
-    fn search(
-        &mut self,
-        numbering: Numbering<'_>,
-        rev: Rev,
-        tombstone: bool,
-    ) -> Result<(), String> {
-        let Numbering { view, newest, .. } = numbering;
+    fn push_unmarked(&mut self, newest: i64, rev: Rev, tombstone: bool) -> Result<(), String> {
         if rev.main > newest {
             return Err(format!("entry {rev} is above revision {newest}"));
         }
-        let near = self.found.last().map(|(_, place, _)| *place);
-        let place = view.place_near(rev, near).ok_or_else(|| lacking(rev))?;
-        self.found.push((rev, place, tombstone));
+        self.searched.push(rev);
+        self.as_tombstones.push(tombstone);
+        Ok(())
+    }
+
+    /// Finds the records without a mark, after the last entry.
+    pub(super) fn search(&mut self, numbering: Numbering<'_>) -> Result<(), String> {
+        self.places.reserve(self.searched.len());
+        for (place, rev) in numbering.view.places(&self.searched).zip(&self.searched) {
+            self.places.push(place.ok_or_else(|| lacking(*rev))?);
+        }
         Ok(())
     }
 }
@@ -148,15 +152,15 @@ impl<'a> Named<'a> {
         let set = self.marked.set(&names.marked);
         let set = set.and_then(|()| self.marked_tombstones.set(&names.marked_tombstones));
         set.map_err(|number| mismatch(self.numbering.rev_of(number)))?;
-        for &(rev, place, tombstone) in &names.found {
+        for (at, &place) in names.places.iter().enumerate() {
             if !self.found.insert(place) {
-                return Err(mismatch(rev));
+                return Err(mismatch(names.searched[at]));
             }
-            if tombstone {
+            if names.as_tombstones[at] {
                 self.found_tombstones.insert(place);
             }
         }
-        self.entries += (names.marked.len() + names.found.len()) as u64;
+        self.entries += (names.marked.len() + names.searched.len()) as u64;
         Ok(())
     }
 
@@ -249,6 +253,7 @@ mod tests {
                 for &(rev, tombstone) in chunk {
                     names.push(numbering, rev, tombstone)?;
                 }
+                names.search(numbering)?;
                 named.add(&names)
             });
             assert_eq!(added.and_then(|()| named.check(0, &OneCore)), expected);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, LeaseId, Rng, Term};
-use tenet_mvcc::{ExportPosition, Mvcc, MvccError, View};
+use tenet_mvcc::{ExportPosition, Import, Mvcc, MvccError, View};
 use tenet_proto::etcdserverpb::RangeRequest;
 
 const KEYS: u64 = 2_000;
@@ -193,4 +193,76 @@ fn an_export_does_not_read_what_is_compacted() {
     mvcc.compact(mvcc.revision().0).unwrap();
     mvcc.publish(Index(2), Term(1));
     assert_eq!(exported(&mvcc), Some(1));
+}
+
+/// Compacts at the newest revision in steps of `budget`, and compares its hash with one from the index.
+/// Returns the number of steps.
+fn compact_and_compare(
+    mvcc: &mut Mvcc,
+    budget: usize,
+    mut between: impl FnMut(&mut Mvcc),
+) -> usize {
+    let expected = mvcc.views().load().hash_newest().compacting;
+    mvcc.compact(expected.hash_revision).expect("further");
+    mvcc.publish(mvcc.views().load().applied().next(), Term(1));
+    let mut steps = 1;
+    while mvcc.step_maintenance(budget) {
+        between(mvcc);
+        steps += 1;
+    }
+    assert_eq!(
+        mvcc.views().load().compaction_hashes().next(),
+        Some(expected)
+    );
+    steps
+}
+
+#[test]
+fn writes_and_rewrites_between_its_steps_do_not_change_the_hash_of_a_compaction() {
+    let mut rng = SplitMix64::new(3);
+    let (mut mvcc, mut disk) = (Mvcc::default(), MemoryDisk::default());
+    mvcc.set_hurry(true);
+    for writes in [3_000, 10, 3_000, 500] {
+        overwrite(&mut mvcc, &mut rng, writes);
+        compact_and_compare(&mut mvcc, 333, |mvcc| {
+            overwrite(mvcc, &mut rng, 20);
+            flush(mvcc, &mut disk, true, |_| {});
+            rewrite(mvcc, &mut disk);
+        });
+    }
+}
+
+#[test]
+fn a_compaction_after_one_write_examines_each_record_once_and_little_of_the_index() {
+    let (mut mvcc, mut rng) = (Mvcc::default(), SplitMix64::new(4));
+    overwrite(&mut mvcc, &mut rng, 2_000);
+    compact_and_compare(&mut mvcc, 100, |_| {});
+    overwrite(&mut mvcc, &mut rng, 1);
+    assert!(compact_and_compare(&mut mvcc, 100, |_| {}) <= 23);
+}
+
+/// No key is visible there, not even as a tombstone, so what the compaction before has left is hashed.
+#[test]
+fn a_compaction_in_a_gap_of_an_imported_history_has_the_hash_of_a_request() {
+    let mut mvcc = Mvcc::default();
+    let mut txn = mvcc.begin();
+    txn.replace(b"a", b"", LeaseId(0));
+    txn.end();
+    let mut txn = mvcc.begin();
+    txn.delete_live(b"a");
+    txn.end();
+    mvcc.publish(Index(1), Term(1));
+    let (export, mut import) = (mvcc.views().load().export(), Import::default());
+    let exported = export.entries(ExportPosition::START, |key, value| {
+        import.entry(key, value).expect("as it was written");
+        ControlFlow::Continue(())
+    });
+    exported.expect("in memory");
+    import.bump(10).expect("possible");
+    let mut mvcc = import.finish(Some(tenet_base::Revision(2)), Index(1), Term(1));
+    let expected = mvcc.views().load().hash_kv(5);
+    mvcc.compact(5).expect("further");
+    while mvcc.step_maintenance(1) {}
+    mvcc.publish(Index(2), Term(1));
+    assert_eq!(mvcc.views().load().hash_kv(5), expected);
 }

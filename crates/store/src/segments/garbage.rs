@@ -7,7 +7,7 @@ use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
 
 /// Files below this size are small, and neighbouring ones may be merged.
 const SMALL_FILE_BYTES: u64 = FILE_BYTES / 4;
-/// The number of small neighbours that are merged.
+/// The fewest small neighbours that are merged.
 const SMALL_FILES: usize = 8;
 /// The number of files from which on small ones are merged: with fewer it would only write
 /// everything twice.
@@ -44,11 +44,6 @@ impl Store {
         (!range.is_empty()).then_some(range)
     }
 
-    /// The run of neighbouring files that is most worth a rewrite.
-    pub(super) fn rewrite_range(&self) -> Option<Range<usize>> {
-        self.wasteful().or_else(|| self.small())
-    }
-
     /// The files with the most released records, once these are an eighth of all bytes, or less if
     /// a client waits for space.
     pub(super) fn wasteful(&self) -> Option<Range<usize>> {
@@ -80,20 +75,18 @@ impl Store {
         Some(self.grow(worst, &gone, |at| share(&at) >= least && readable(&at)))
     }
 
-    /// The newest small files, once there are many files and enough small neighbours.
-    fn small(&self) -> Option<Range<usize>> {
+    /// The first run of small files that is long enough, once there are many files. Most rewrites leave one, with
+    /// the keys that are seldom written.
+    pub(super) fn small(&self) -> Option<Range<usize>> {
         if self.stored < MANY_FILES {
             return None;
         }
-        let live = |at: usize| self.list.sealed[at].segment.bytes() - self.released[at].bytes;
-        let mut start = self.stored;
-        let readable = |at: usize| !self.list.sealed[at].segment.has_damaged();
-        while start > 0 && live(start - 1) < SMALL_FILE_BYTES && readable(start - 1) {
-            start -= 1;
-        }
-        let enough = self.stored - start >= SMALL_FILES;
-        let range = enough.then(|| self.grow(start, |at| self.released[at].bytes, |_| true))?;
-        (range.len() >= SMALL_FILES / 2).then_some(range)
+        let is_small = |at: usize| {
+            let segment = &self.list.sealed[at].segment;
+            segment.bytes() < SMALL_FILE_BYTES && !segment.has_damaged()
+        };
+        let mut runs = (0..self.stored).map(|at| self.grow(at, |_| 0, is_small));
+        runs.find(|run| run.len() >= SMALL_FILES)
     }
 
     /// The run of files from `at` on that are worth rewriting and fit into one.
