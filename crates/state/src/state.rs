@@ -360,6 +360,7 @@ impl State {
     }
 
     /// See [`Mvcc::added_entries`].
+    #[inline]
     #[must_use]
     pub fn added_entries(&self) -> u64 {
         self.mvcc.added_entries()

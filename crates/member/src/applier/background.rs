@@ -5,7 +5,7 @@ use crate::apply_messages::ApplyOutputs;
 use crate::keeper::{Abandoned, StoreJob};
 use crate::pace::Pressure;
 use crate::waiter::{Outcome, Waiter};
-use tenet_base::{Index, limits};
+use tenet_base::limits;
 use tenet_store::Scrubbed;
 
 /// Index entries or segments that one step of background work visits without load.
@@ -18,10 +18,18 @@ const FLUSHED_BYTES_PER_REWRITE: u64 = limits::STORE_REWRITE_BYTES_MAX / 2;
 const REST_BUSY: u32 = 8;
 
 impl<W: Waiter> Applier<W> {
+    /// Notes an applied entry for the next step, before which so many were added to the index.
+    #[inline]
+    pub(super) fn count_new_entries(&mut self, added_before: u64) {
+        // The delete of a large range counts like a full transaction, or its step would be a stall.
+        let added = self.state.added_entries().saturating_sub(added_before);
+        self.new_entries += added.clamp(1, limits::TXN_OPS_MAX as u64);
+    }
+
     /// Runs one step of the background work of compactions. Writes have priority, unless disk space
     /// is low or a client waits for the end of the work.
-    /// `before` has the applied index and the added entries of the index from before the batch.
-    pub(super) fn maintain(&mut self, before: (Index, u64), out: &mut ApplyOutputs<W>) {
+    pub(super) fn maintain(&mut self, out: &mut ApplyOutputs<W>) {
+        let new_entries = std::mem::take(&mut self.new_entries);
         if !self.state.compaction_pending() {
             return;
         }
@@ -29,10 +37,6 @@ impl<W: Waiter> Applier<W> {
         if !self.pace.is_idle() && !self.hurries() {
             (least, out.rest) = (MAINTENANCE_BUDGET_BUSY, REST_BUSY);
         }
-        // The delete of a large range counts like a full transaction, or its step would be a stall.
-        let applied = self.applied.get() - before.0.get();
-        let added = self.state.added_entries().saturating_sub(before.1);
-        let new_entries = added.clamp(applied, applied * limits::TXN_OPS_MAX as u64);
         let budget = self.state.maintenance_budget(new_entries);
         self.state.step_maintenance(budget.max(least));
         self.state.publish();
@@ -144,7 +148,7 @@ impl<W: Waiter> Applier<W> {
         let tables = self.state.tables_bytes();
         let store = self.state.store();
         let waited_for = store.wants_new_sides()
-            || ((store.wants_index() || store.wants_flush()) && !self.state.compaction_pending());
+            || (!self.state.compaction_pending() && (store.wants_index() || store.wants_flush()));
         // Records can be far longer than their entries: those of a range that is deleted, or of a put
         // that keeps its value.
         let record_bytes = self.unflushed_record_bytes();

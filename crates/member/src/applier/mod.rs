@@ -112,6 +112,8 @@ pub struct Applier<W> {
     jobs_wait: bool,
     /// Rewrites that may still go before the next flush.
     rewrites_ahead: u64,
+    /// Entries of the index that this batch has added, as far as they count for compactions.
+    new_entries: u64,
     /// Bytes of entries applied since the last urgent report to the consensus actor.
     unreported_bytes: u64,
     failed: bool,
@@ -161,6 +163,7 @@ impl<W: Waiter> Applier<W> {
             before: (applied, 0),
             jobs_wait: false,
             rewrites_ahead: 0,
+            new_entries: 0,
             unreported_bytes: 0,
             failed: false,
         }
@@ -169,7 +172,6 @@ impl<W: Waiter> Applier<W> {
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`. Waiters are
     /// completed during the call.
     pub fn handle(&mut self, inputs: &mut Vec<ApplyInput<W>>, out: &mut ApplyOutputs<W>) {
-        let mut before = (self.applied, self.state.added_entries());
         for input in inputs.drain(..) {
             match input {
                 ApplyInput::Awaited(proposals) => {
@@ -213,13 +215,12 @@ impl<W: Waiter> Applier<W> {
             && let Some(state) = self.installation.take()
         {
             self.replace_state(state, out);
-            before = (self.applied, self.state.added_entries());
             self.apply_backlog(out);
         }
         self.release_reads();
         self.answer_lease_keys();
         self.export();
-        self.maintain(before, out);
+        self.maintain(out);
         out.job = self.next_job();
         out.work_left = self.state.compaction_pending();
         self.answer_settled(out.work_left);
@@ -324,7 +325,7 @@ impl<W: Waiter> Applier<W> {
             let Some((entry, local)) = self.backlog.pop_front() else {
                 break;
             };
-            let is_local = local.is_some();
+            let (is_local, added) = (local.is_some(), self.state.added_entries());
             match self.apply(&entry, local, out) {
                 Ok(()) if is_local => self.completions.payloads.push(entry.data),
                 Ok(()) => {}
@@ -339,6 +340,7 @@ impl<W: Waiter> Applier<W> {
                     return;
                 }
             }
+            self.count_new_entries(added);
             self.completions.entries += 1;
             if self.completions.entries == PUBLISH_ENTRIES {
                 self.publish(out);

@@ -5,7 +5,9 @@ use bytes::Bytes;
 use tenet_base::limits::STORE_FLUSH_BYTES;
 use tenet_member::Write;
 use tenet_proto::etcdserverpb::request_op::Request;
-use tenet_proto::etcdserverpb::{CompactionRequest, PutRequest, RequestOp, TxnRequest};
+use tenet_proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+};
 
 #[test]
 fn long_records_of_short_entries_are_flushed() {
@@ -93,4 +95,33 @@ fn compactions_keep_up_with_large_batches_and_transactions() {
 fn space_is_freed_although_a_flush_is_always_due() {
     let (_, total) = periods_stored(25, 1);
     assert!(total <= 10, "{total}");
+}
+
+#[test]
+fn a_large_delete_among_other_writes_causes_no_long_step_of_a_compaction() {
+    let put = |number: u32| PutRequest {
+        key: format!("{number:05}").into(),
+        ..PutRequest::default()
+    };
+    let mut driver = Driver::new();
+    driver.settle();
+    for thousand in 0..40 {
+        (0..1_000).for_each(|at| driver.propose("put", put(thousand * 1_000 + at)));
+        driver.settle();
+    }
+    let compaction = CompactionRequest {
+        revision: driver.applier.state().revision().get(),
+        physical: false,
+    };
+    driver.write("compaction", Write::Compact(compaction));
+    let all = DeleteRangeRequest {
+        key: "0".into(),
+        range_end: "9".into(),
+        prev_kv: false,
+    };
+    driver.write("delete", Write::DeleteRange(all));
+    (0..100).for_each(|at| driver.propose("put", put(at)));
+    driver.settle();
+    assert_eq!(driver.applier.state().added_entries(), 80_100);
+    assert!(driver.applier.state().compaction_pending());
 }
