@@ -1,4 +1,4 @@
-//! The wrapper of an allocator, and the walk of a call stack: the unsafe code of this crate.
+//! The wrapper of an allocator, and the walk of a call stack.
 //!
 //! It passes every call on unchanged, and never reads or writes a block.
 

@@ -1,4 +1,5 @@
-//! Samples allocations with their call stacks, for profiles of the memory.
+//! Samples allocations with their call stacks, for profiles of the memory, and returns free memory to
+//! the system.
 //!
 //! [`Sampled`] wraps the allocator of a program. Until [`start`] it adds one load to each call.
 //! Then every allocated byte has the same chance to cause a sample, as in tcmalloc and Go, so the
@@ -8,9 +9,11 @@
 //! A block is forgotten before it is freed, so no other thread has its address yet.
 
 mod allocator;
+mod purger;
 mod samples;
 
 pub use allocator::Sampled;
+pub use purger::start_purger;
 pub use samples::{Amount, Site};
 
 use samples::Samples;

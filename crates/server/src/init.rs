@@ -40,6 +40,7 @@ fn notify_ready() -> io::Result<()> {
 pub(crate) fn runtime() -> Result<Runtime, String> {
     tenet_runtime::raise_descriptor_limit();
     grow_descriptor_table();
+    tenet_heap::start_purger();
     start(&mut Builder::new_multi_thread())
 }
 

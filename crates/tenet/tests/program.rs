@@ -437,3 +437,18 @@ fn a_member_takes_no_transparent_huge_pages() {
     let status = std::fs::read_to_string(format!("/proc/{}/status", child.0.id()));
     assert!(!status.expect("it runs").contains("THP_enabled:\t1"));
 }
+
+#[test]
+fn a_thread_returns_free_memory_unless_the_allocator_is_told_otherwise() {
+    for (variable, count) in [(None, 1), (Some(("MIMALLOC_PURGE_DELAY", "-1")), 0)] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let (child, _, _) = start_etcd(&dir, |command| {
+            command.envs(variable);
+        });
+        let threads = std::fs::read_dir(format!("/proc/{}/task", child.0.id())).expect("it runs");
+        let names = threads
+            .flatten()
+            .flat_map(|thread| std::fs::read_to_string(thread.path().join("comm")));
+        assert_eq!(names.filter(|name| name == "purger\n").count(), count);
+    }
+}
