@@ -21,8 +21,8 @@ pub const PROPOSAL_QUEUE_MAX: usize = 32_768;
 pub const PROPOSAL_MESSAGES_HELD_MAX: usize = 1_024;
 /// Bytes of proposals that have been admitted and have no result yet.
 pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// Linearizable reads waiting for a read index.
-pub const READ_QUEUE_MAX: usize = 65_536;
+/// Linearizable reads waiting for a read index, with those of the rounds that are under way.
+pub const READ_QUEUE_MAX: usize = 131_072;
 /// ReadIndex rounds of one member that are under way, without retries.
 pub const READ_ROUNDS_MAX: u64 = 12;
 /// Bytes of entries in one batch for the log.
