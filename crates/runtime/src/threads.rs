@@ -505,8 +505,9 @@ pub(crate) fn run_applier(
         if let Some(why) = &out.stuck {
             tracing::error!(
                 error = %why,
+                "kept-bytes" = limits::LOG_UNAPPLIED_BYTES_MAX,
                 "stopped applying entries; only serializable reads are served. This member still \
-                 votes and keeps its log"
+                 votes, and acknowledges entries until they fill kept-bytes; replace it before then"
             );
         }
         deadline = out
