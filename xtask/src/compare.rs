@@ -7,6 +7,7 @@
 //! The results are kept as JSON in `docs/benchmarks/`, and `docs/benchmarks.md` is generated only
 //! from those files.
 
+mod aged;
 mod bare_disk;
 mod costly_writes;
 mod costs;
@@ -58,21 +59,21 @@ usage: cargo xtask compare [options]
   --tenet PATH    the server under test (target/release/tenet)
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --earlier REV   builds that commit of Tenet, and measures it too in steady, fan-out, cluster,
-                  renewals, distance, threads, key-forms, objects, leased-keys, recovery,
+                  renewals, distance, threads, key-forms, objects, aged, leased-keys, recovery,
                   costly-writes and queues
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, million, watches, fan-out, lease, cluster,
                   cluster-leases, renewals, overload, lists, store, short, big-reads, many, stalls,
-                  users, json, costs, tracing, pgo, threads, key-forms, objects, leased-keys,
+                  users, json, costs, tracing, pgo, threads, key-forms, objects, aged, leased-keys,
                   costly-writes, queues, recovery, distance, others or bare-disk; lists, store, short,
-                  many, stalls, threads, key-forms, objects, leased-keys, recovery, distance and
+                  many, stalls, threads, key-forms, objects, aged, leased-keys, recovery, distance and
                   costly-writes need root, for cgroups and cold files,
                   stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
                   bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
                   `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls, threads,
-                  key-forms, objects, leased-keys, recovery and distance
+                  key-forms, objects, aged, leased-keys, recovery and distance
   --more          add the rounds to the kept ones; then fewer than 3 are allowed
   --quick         runs of one second with few keys, to test the setup; keeps nothing
   --render        only generate docs/benchmarks.md from the existing files";

@@ -85,10 +85,11 @@ const LARGE_STORES: [LargeStore; 3] = [
     },
 ];
 
-struct Setup<'a> {
-    repo: &'a Repo,
-    contender: &'a Contender,
-    bench: &'a Bench,
+/// What is needed to make inputs, and servers from them.
+pub(super) struct Setup<'a> {
+    pub(super) repo: &'a Repo,
+    pub(super) contender: &'a Contender,
+    pub(super) bench: &'a Bench,
 }
 
 /// Runs all scenarios.
@@ -186,7 +187,7 @@ impl Setup<'_> {
     }
 
     /// A server that is not running and has no data.
-    fn empty_server(&self) -> Result<Server, Failure> {
+    pub(super) fn empty_server(&self) -> Result<Server, Failure> {
         let mut server = self.contender.start(self.repo)?;
         server.end(End::Kill);
         self.run("rm", &["-r", &text(&server.data())])?;
@@ -262,11 +263,15 @@ impl Setup<'_> {
         self.cold_start(server, Machine::CloudDisk)
     }
 
-    fn snapshot(&self) -> Result<String, Failure> {
+    /// The path of a snapshot of what `fill` writes, and of the first key.
+    pub(super) fn snapshot_of(
+        &self,
+        name: &str,
+        fill: impl FnOnce(&Server) -> Result<(), Failure>,
+    ) -> Result<String, Failure> {
         let bench = self.bench;
-        let space = Space::new(bench.keys(10_000_000), 500);
-        self.input(&format!("{}.db", space.keys / 10), |server| {
-            space.put(server, bench, "random", space.keys / 10)?;
+        self.input(name, |server| {
+            fill(server)?;
             bench.client(server, &format!("put {FIRST_KEY} first"))?;
             let file = text(&server.data().with_file_name("snapshot.db"));
             bench.client(server, &format!("snapshot save {file}"))?;
@@ -274,18 +279,33 @@ impl Setup<'_> {
         })
     }
 
-    fn restore_and_join(&self) -> Result<[Measured; 2], Failure> {
-        let (snapshot, mut server) = (self.snapshot()?, self.empty_server()?);
+    /// Restores a snapshot for a server without data.
+    pub(super) fn restore(
+        &self,
+        snapshot: &str,
+        server: &Server,
+        flags: &[&str],
+    ) -> Result<(), Failure> {
         let (program, mut words) = match self.contender.kind {
             Kind::Etcd => (format!("{}utl", self.contender.program()), vec![]),
             _ => (self.contender.program().to_owned(), vec!["util"]),
         };
         let folder = text(&server.data().with_file_name(""));
-        words.extend(["snapshot", "restore", &snapshot, "--data-dir", &folder]);
+        words.extend(["snapshot", "restore", snapshot, "--data-dir", &folder]);
         words.extend(server.founding_flags());
+        words.extend(flags);
+        self.run(&program, &words)
+    }
+
+    fn restore_and_join(&self) -> Result<[Measured; 2], Failure> {
+        let space = Space::new(self.bench.keys(10_000_000), 500);
+        let puts = space.keys / 10;
+        let fill = |server: &Server| space.put(server, self.bench, "random", puts).map(drop);
+        let snapshot = self.snapshot_of(&format!("{puts}.db"), fill)?;
+        let mut server = self.empty_server()?;
         forget_files()?;
         let began = Instant::now();
-        self.run(&program, &words)?;
+        self.restore(&snapshot, &server, &[])?;
         let restore_s = began.elapsed().as_secs_f64();
         server.allow_both_cores();
         let mut restored = self.first_answer(&mut server, began)?;

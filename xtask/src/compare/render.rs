@@ -127,6 +127,9 @@ const RESTORE: Figure = finding("the restore alone, s", "/findings/work_s");
 const APPLIER: Figure = finding("applier, us per operation", "/findings/applier");
 const LOG: Figure = finding("log, us per operation", "/findings/log");
 const STORE: Figure = finding("store, us per operation", "/findings/store");
+const CPU_MS: Figure = finding("server CPU, ms", "/findings/cpu_ms");
+const APPLIER_MS: Figure = finding("applier, ms", "/findings/applier_ms");
+const MEMORY: Figure = finding("memory of its own, MiB", "/findings/memory_mib");
 const ELECTIONS: Figure = finding("leader changes", "/findings/leader_changes");
 
 const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu_over_grpc");
@@ -173,6 +176,10 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.ends_with("than the WAL") => &[MEMORY_PEAK, THROUGHPUT, P99],
         scenario if scenario.starts_with("overwrite with") => &[APPLIER, CPU],
         scenario if scenario.starts_with("delete of a range") => &[WORK],
+        scenario if scenario.starts_with("compaction of") => &[APPLIER_MS, CPU_MS],
+        "HashKV" => &[CPU_MS],
+        "puts beside a compaction" => &[APPLIER, THROUGHPUT, P999],
+        scenario if scenario.starts_with("idle for") => &[MEMORY],
         _ => return None,
     })
 }
@@ -237,7 +244,7 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `distance`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `objects`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `distance`, `overload`, `lists`, `store`, `short`, `threads`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls` it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
@@ -282,6 +289,7 @@ fn section(raw: &Value) -> String {
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
+        Some("aged") => super::aged::METHOD.to_owned() + &servers_table(raw),
         Some("key-forms") => super::key_forms::METHOD.to_owned() + &servers_table(raw),
         Some("objects") => super::objects::METHOD.to_owned() + &servers_table(raw),
         Some("leased-keys") => super::leased_keys::METHOD.to_owned() + &servers_table(raw),

@@ -6,8 +6,8 @@ use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
-    bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists, objects,
-    others, overload, queues, recovery, renewals, stalls, store, threads, users,
+    aged, bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists,
+    objects, others, overload, queues, recovery, renewals, stalls, store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -146,6 +146,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "objects",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: objects::objects,
+    },
+    Group {
+        name: "aged",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: aged::aged,
     },
     Group {
         name: "leased-keys",

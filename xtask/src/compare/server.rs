@@ -426,6 +426,12 @@ impl Server {
             .unwrap_or(f64::NAN)
     }
 
+    /// The compactions that it has finished since its start.
+    pub(super) fn compactions(&self) -> f64 {
+        self.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")
+            .unwrap_or(0.0)
+    }
+
     pub(super) fn is_leader(&self) -> bool {
         self.metric("etcd_server_is_leader")
             .is_some_and(|is| is > 0.0)

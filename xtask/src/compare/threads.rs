@@ -222,6 +222,25 @@ pub(super) fn once_by_thread(
     Ok(report)
 }
 
+/// Findings with the CPU time of a server during some work, in all and by thread.
+pub(super) fn cpu_ms_during(
+    server: &Server,
+    work: impl FnOnce() -> Result<(), Failure>,
+) -> Result<Value, Failure> {
+    let before = cpu_ns(server.process_id());
+    work()?;
+    let after = cpu_ns(server.process_id());
+    let ms = |at: usize| after[at].saturating_sub(before[at]) as f64 / 1e6;
+    let mut findings = Value::default();
+    findings["cpu_ms"] = (0..THREADS.len()).map(ms).sum::<f64>().into();
+    if server.kind != Kind::Etcd {
+        for (at, name) in THREADS.iter().enumerate() {
+            findings[format!("{name}_ms")] = ms(at).into();
+        }
+    }
+    Ok(findings)
+}
+
 /// The CPU time of a process so far, in the order of [`THREADS`].
 fn cpu_ns(process: u32) -> [u64; THREADS.len()] {
     let mut all = [0; THREADS.len()];
