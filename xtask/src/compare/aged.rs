@@ -19,8 +19,8 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 A million [pods](#key-forms) with values of 256 bytes were overwritten two million times at random, and compacted. Each server restores the same snapshot of that, with `--bump-revision`, so that all keys are old.
 The list has every fourth page, and for etcd every hundredth. A compaction is measured until it reports its end, without other calls. Files are rewritten later, which is not counted.
-The puts come from 1,000 clients as fast as they can, for 3 s, right after a million overwrites were compacted. etcd is left out where it would need these overwrites.
-In the last row, 16,000 clients put 3 kB to 1,000 keys of a new server for 2 s. Go returns memory later than this.
+The puts come from 1,000 clients as fast as they can, for 3 s, right after the call that compacts a million overwrites. A server that puts the work off looks better there. etcd is left out where it would need these overwrites.
+In the last row, 16,000 clients put 3 kB to 1,000 keys of a new server for 2 s. Go may return more later.
 
 ";
 
