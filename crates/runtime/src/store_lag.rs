@@ -7,7 +7,7 @@
 //! have clients too, so at a second the log writer waits. That acts like a slow disk: reads go on, the leader
 //! sends less, and leadership may move away.
 //!
-//! Invariant: anybody waits only while the keeper has a job, and no job waits for the log.
+//! Invariant: anybody waits only while the keeper has a job, and then no job rests or waits for the log.
 
 use parking_lot::{Condvar, Mutex};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,6 +22,8 @@ use tokio::sync::Notify;
 const MOVED_BYTES_PER_LOGGED: u64 = 2;
 /// A rewrite has to move so many times more: it shortens no lag, and several may run between two flushes.
 const REWRITE_FACTOR: u64 = 8;
+/// From this lag on a job does not rest: clients would soon wait for that, longer than for a busy disk.
+const RESTLESS_BYTES: u64 = STORE_LAG_BYTES / 4;
 /// The least time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -30,6 +32,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct StoreLag {
     account: Mutex<Account>,
     changed: Condvar,
+    rest_ended: Condvar,
     /// Follows from the account. Every write reads it.
     holds_clients: AtomicBool,
     released: Notify,
@@ -96,8 +99,18 @@ impl StoreLag {
         let waits = must_wait(&mut account);
         self.changed.wait_while(&mut account, must_wait);
         account.unflushed_bytes += bytes;
+        if account.unflushed_bytes >= RESTLESS_BYTES {
+            self.rest_ended.notify_one();
+        }
         self.announce(&mut account);
         waits
+    }
+
+    /// Lets the keeper sleep for so long, or until much waits for the next flush.
+    pub(crate) fn rest(&self, most: Duration) {
+        let may_rest = |account: &mut Account| account.unflushed_bytes < RESTLESS_BYTES;
+        self.rest_ended
+            .wait_while_for(&mut self.account.lock(), may_rest, most);
     }
 
     pub(crate) fn begin_job(&self) {
@@ -142,6 +155,7 @@ impl StoreLag {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
 
     const MIB: u64 = 1 << 20;
 
@@ -186,7 +200,7 @@ mod tests {
             let bytes = lag.account.lock().unflushed_bytes;
             assert!(bytes < 2 * STORE_LAG_BYTES, "{bytes}");
             run(bytes, false);
-            (0..bytes.div_ceil(64 * MIB)).for_each(|_| run(160 * MIB, true));
+            (0..bytes.div_ceil(STORE_REWRITE_BYTES_MAX / 2)).for_each(|_| run(160 * MIB, true));
         }
     }
 
@@ -201,6 +215,22 @@ mod tests {
             assert_eq!(log_all(&lag), free_bytes + MIB);
             assert!(!lag.admit_entries(0), "a vote alone does not wait");
         }
+    }
+
+    #[test]
+    fn the_rest_of_a_job_ends_before_clients_have_to_wait_for_it() {
+        let (lag, began) = (StoreLag::default(), Instant::now());
+        let (short, long) = (Duration::from_millis(50), Duration::from_secs(30));
+        lag.begin_job();
+        lag.admit_entries(STORE_FLUSH_BYTES);
+        std::thread::scope(|threads| {
+            threads.spawn(|| lag.rest(long));
+            lag.rest(short);
+            assert!(began.elapsed() >= short);
+            lag.admit_entries(RESTLESS_BYTES);
+        });
+        lag.rest(long);
+        assert!(began.elapsed() < long && !lag.holds_clients());
     }
 
     #[tokio::test(start_paused = true)]

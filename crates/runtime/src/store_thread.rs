@@ -106,7 +106,8 @@ impl StoreThread<'_> {
             false => self.metrics.disk.pressure.rest(step, Instant::now()),
         };
         // Bounded, since the rate may change and other jobs wait for this thread.
-        std::thread::sleep(ahead.min(THROTTLE_MAX).max(rest));
+        let lag = &self.mailboxes.store_lag;
+        lag.rest(ahead.min(THROTTLE_MAX).max(rest));
     }
 
     fn or_exit(&self, result: Result<Option<JobResult>, KeeperError>) -> Option<JobResult> {
