@@ -172,7 +172,7 @@ pub(crate) const PLAN: &[Plan] = &[
     impure(
         "heap",
         &["base"],
-        "samples allocations, for profiles of the memory",
+        "samples allocations for profiles; returns free memory to the system",
     ),
     impure(
         "server",

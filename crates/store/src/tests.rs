@@ -468,13 +468,13 @@ fn many_small_files_become_few() {
     world.check();
 }
 
-/// Of each file a record stays, the newest file is large, and the index always names a released record.
+/// Of each file a little stays, the newest file is large, and the index always names a released record.
 #[test]
 fn the_remains_of_old_files_are_merged_while_compactions_go_on() {
     let mut world = World::new(16);
     let mut large = None;
     for _ in 0..14 {
-        world.append(2);
+        world.append(20);
         let rev = Rev::new(world.next, 0);
         world
             .store
@@ -484,7 +484,7 @@ fn the_remains_of_old_files_are_merged_while_compactions_go_on() {
         world.flush(true);
         world
             .store
-            .release(world.model.pop_last().expect("just appended").0);
+            .release(world.model.pop_first().expect("most stay").0);
         while let Some(job) = world.store.rewrite() {
             run(job, &mut world.store, &mut world.disk);
             // This fails if the index names a record that was left out.
