@@ -34,6 +34,7 @@ pub struct Progress {
     damage_seen: AtomicBool,
     /// Bytes per second that a rewrite may read and write.
     rewrite_rate: AtomicU64,
+    flush_bytes: AtomicU64,
     store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
@@ -118,6 +119,11 @@ impl Progress {
         self.rewrite_rate.load(Ordering::Relaxed)
     }
 
+    /// Bytes of entries that make a flush due.
+    pub fn flush_bytes(&self) -> u64 {
+        self.flush_bytes.load(Ordering::Relaxed)
+    }
+
     /// How often the leader has changed since the start.
     pub fn leader_changes(&self) -> u64 {
         self.leader_changes.load(Ordering::Relaxed)
@@ -154,6 +160,10 @@ impl Progress {
 
     pub(crate) fn set_learner(&self, learner: bool) {
         self.is_learner.store(learner, Ordering::Release);
+    }
+
+    pub(crate) fn set_flush_bytes(&self, bytes: u64) {
+        self.flush_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn set_rewrite_bytes_per_second(&self, rate: u64) {

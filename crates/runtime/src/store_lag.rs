@@ -22,8 +22,8 @@ use tokio::sync::Notify;
 const MOVED_BYTES_PER_LOGGED: u64 = 2;
 /// A rewrite has to move so many times more: it shortens no lag, and several may run between two flushes.
 const REWRITE_FACTOR: u64 = 8;
-/// From this lag on a job does not rest: clients would soon wait for that, longer than for a busy disk.
-const RESTLESS_BYTES: u64 = STORE_LAG_BYTES / 4;
+/// A flush is overdue when so much more was logged than made it due.
+const OVERDUE_BYTES: u64 = 3 * STORE_FLUSH_BYTES;
 /// The least time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -43,6 +43,8 @@ struct Account {
     /// Bytes of entries that were logged since the last completed flush began.
     unflushed_bytes: u64,
     job: Option<Job>,
+    /// The lag that ends the rest of a job.
+    restless_bytes: u64,
     warned_at: Option<Instant>,
 }
 
@@ -60,6 +62,10 @@ impl Account {
             let free_bytes = limit_bytes.max(job.found_bytes + STORE_FLUSH_BYTES);
             self.unflushed_bytes > free_bytes + job.moved_bytes / MOVED_BYTES_PER_LOGGED
         })
+    }
+
+    fn may_rest(&self) -> bool {
+        self.unflushed_bytes < self.restless_bytes && !self.exceeds(STORE_LAG_BYTES)
     }
 
     fn warn(&mut self) {
@@ -99,18 +105,20 @@ impl StoreLag {
         let waits = must_wait(&mut account);
         self.changed.wait_while(&mut account, must_wait);
         account.unflushed_bytes += bytes;
-        if account.unflushed_bytes >= RESTLESS_BYTES {
+        if !account.may_rest() {
             self.rest_ended.notify_one();
         }
         self.announce(&mut account);
         waits
     }
 
-    /// Lets the keeper sleep for so long, or until much waits for the next flush.
-    pub(crate) fn rest(&self, most: Duration) {
-        let may_rest = |account: &mut Account| account.unflushed_bytes < RESTLESS_BYTES;
+    /// Lets the keeper sleep for so long, or until the flush that is due at `flush_bytes` is overdue:
+    /// clients would soon wait for that, longer than for a busy disk.
+    pub(crate) fn rest(&self, most: Duration, flush_bytes: u64) {
+        let mut account = self.account.lock();
+        account.restless_bytes = flush_bytes + OVERDUE_BYTES;
         self.rest_ended
-            .wait_while_for(&mut self.account.lock(), may_rest, most);
+            .wait_while_for(&mut account, |account| account.may_rest(), most);
     }
 
     pub(crate) fn begin_job(&self) {
@@ -217,20 +225,34 @@ mod tests {
         }
     }
 
-    #[test]
-    fn the_rest_of_a_job_ends_before_clients_have_to_wait_for_it() {
+    /// Checks that a job rests at a lag of `bytes`, and is woken by one more.
+    fn lag_after_rest(flush_bytes: u64, bytes: u64) -> StoreLag {
         let (lag, began) = (StoreLag::default(), Instant::now());
         let (short, long) = (Duration::from_millis(50), Duration::from_secs(30));
         lag.begin_job();
-        lag.admit_entries(STORE_FLUSH_BYTES);
+        lag.admit_entries(bytes);
         std::thread::scope(|threads| {
-            threads.spawn(|| lag.rest(long));
-            lag.rest(short);
+            threads.spawn(|| lag.rest(long, flush_bytes));
+            lag.rest(short, flush_bytes);
             assert!(began.elapsed() >= short);
-            lag.admit_entries(RESTLESS_BYTES);
+            lag.admit_entries(1);
         });
-        lag.rest(long);
-        assert!(began.elapsed() < long && !lag.holds_clients());
+        lag.rest(long, flush_bytes);
+        assert!(began.elapsed() < long);
+        lag
+    }
+
+    #[test]
+    fn a_job_rests_until_a_flush_is_overdue() {
+        for flush_bytes in [STORE_FLUSH_BYTES, 80 * MIB] {
+            let lag = lag_after_rest(flush_bytes, flush_bytes + OVERDUE_BYTES - 1);
+            assert!(!lag.holds_clients());
+        }
+    }
+
+    #[test]
+    fn a_job_does_not_rest_while_clients_wait_although_no_flush_is_due() {
+        assert!(lag_after_rest(2 * STORE_LAG_BYTES, STORE_LAG_BYTES).holds_clients());
     }
 
     #[tokio::test(start_paused = true)]

@@ -106,8 +106,9 @@ impl StoreThread<'_> {
             false => self.metrics.disk.pressure.rest(step, Instant::now()),
         };
         // Bounded, since the rate may change and other jobs wait for this thread.
+        let most = ahead.min(THROTTLE_MAX).max(rest);
         let lag = &self.mailboxes.store_lag;
-        lag.rest(ahead.min(THROTTLE_MAX).max(rest));
+        lag.rest(most, self.progress.flush_bytes());
     }
 
     fn or_exit(&self, result: Result<Option<JobResult>, KeeperError>) -> Option<JobResult> {

@@ -79,6 +79,7 @@ impl<W: Waiter> Applier<W> {
         };
         let rate = self.pace.rewrite_bytes_per_second(pressure);
         self.progress.set_rewrite_bytes_per_second(rate);
+        self.progress.set_flush_bytes(self.flush_bytes());
     }
 
     pub(super) fn scrubbed(&mut self, found: &Scrubbed, out: &mut ApplyOutputs<W>) {
@@ -140,20 +141,22 @@ impl<W: Waiter> Applier<W> {
         step
     }
 
-    /// Whether a flush is due. Each flush writes the small tables whole, so the log first has to
-    /// grow in proportion to them. A flush whose index or tables a rewrite waits for is due at
-    /// once.
+    /// Each flush writes the small tables whole, so the log first has to grow in proportion to them.
+    fn flush_bytes(&self) -> u64 {
+        limits::STORE_FLUSH_BYTES.max(2 * self.state.tables_bytes())
+    }
+
+    /// Whether a flush is due. One whose index or tables a rewrite waits for is due at once.
     fn flush_is_due(&self) -> bool {
         let entries = self.applied.get() - self.flushed.get();
-        let tables = self.state.tables_bytes();
         let store = self.state.store();
         let waited_for = store.wants_new_sides()
             || (!self.state.compaction_pending() && (store.wants_index() || store.wants_flush()));
         // Records can be far longer than their entries: those of a range that is deleted, or of a put
         // that keeps its value.
         let record_bytes = self.unflushed_record_bytes();
-        self.log_bytes.max(record_bytes / 2) >= limits::STORE_FLUSH_BYTES.max(2 * tables)
-            || (entries >= self.flush_entries && self.log_bytes >= tables)
+        self.log_bytes.max(record_bytes / 2) >= self.flush_bytes()
+            || (entries >= self.flush_entries && self.log_bytes >= self.state.tables_bytes())
             || waited_for
     }
 
