@@ -23,6 +23,8 @@ pub const PROPOSAL_MESSAGES_HELD_MAX: usize = 1_024;
 pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Linearizable reads waiting for a read index, with those of the rounds that are under way.
 pub const READ_QUEUE_MAX: usize = 131_072;
+/// ReadIndex requests of all members that a leader has not answered.
+pub const READ_INDEX_QUEUE_MAX: usize = 65_536;
 /// ReadIndex rounds of one member that are under way, without retries.
 pub const READ_ROUNDS_MAX: u64 = 12;
 /// Bytes of entries in one batch for the log.

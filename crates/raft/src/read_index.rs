@@ -23,7 +23,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use tenet_base::limits::READ_QUEUE_MAX;
+use tenet_base::limits::READ_INDEX_QUEUE_MAX;
 use tenet_base::{Index, MemberId};
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 
@@ -117,7 +117,7 @@ impl Reads {
     }
 
     fn is_full(&self) -> bool {
-        self.waiting.len() + self.unconfirmed.len() >= READ_QUEUE_MAX
+        self.waiting.len() + self.unconfirmed.len() >= READ_INDEX_QUEUE_MAX
     }
 
     /// The number of the latest read.
