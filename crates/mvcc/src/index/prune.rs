@@ -164,10 +164,9 @@ impl Prune {
                 });
                 break;
             }
-            if let Some(next) = inner.children[at + 1..]
-                .iter()
-                .find(|next| next.has_superseded())
-                .filter(|_| child.has_superseded())
+            let mut later = inner.children[at + 1..].iter();
+            if child.has_superseded()
+                && let Some(next) = later.find(|next| next.has_superseded())
             {
                 next.node.prefetch();
             }
