@@ -1,7 +1,7 @@
 //! The thread that returns the free memory of mimalloc to the system.
 //!
-//! By itself, mimalloc does so once a second on whichever thread frees a page. That may be the applier, for tens
-//! of milliseconds, and in an idle process it is none.
+//! By itself, mimalloc does so once a second on whichever thread frees a page. That can hold up a worker or
+//! the applier for milliseconds, and in an idle process nobody does it.
 //!
 //! It never touches a block.
 
@@ -9,8 +9,8 @@
 
 use libmimalloc_sys::{mi_collect, mi_option_get, mi_option_set, mi_option_t, mi_thread_init};
 use std::ffi::c_long;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 /// `mi_option_purge_delay`, for which the bindings have no name.
 const PURGE_DELAY: mi_option_t = 15;
@@ -21,15 +21,17 @@ const FALLBACK_MS: c_long = 10_000;
 
 /// Starts the thread, once, unless `MIMALLOC_PURGE_DELAY` asks for another interval. To be called before
 /// other threads are started.
-pub fn start_purger() {
+///
+/// # Errors
+/// If the system refuses another thread.
+pub fn start_purger() -> io::Result<()> {
     // SAFETY: it takes no pointer, and checks the number of the option.
     if unsafe { mi_option_get(PURGE_DELAY) } != c_long::from(PURGE_MS) {
-        return;
+        return Ok(());
     }
     // SAFETY: the same. It stores one aligned word, of which any value is valid.
     unsafe { mi_option_set(PURGE_DELAY, FALLBACK_MS) };
-    // If this fails, memory is only returned later.
-    let _ = thread::Builder::new().name("purger".to_owned()).spawn(|| {
+    thread::Builder::new().name("purger".to_owned()).spawn(|| {
         // SAFETY: any thread may call it at any time.
         unsafe { mi_thread_init() };
         loop {
@@ -37,7 +39,8 @@ pub fn start_purger() {
             // SAFETY: the same.
             unsafe { mi_collect(true) };
         }
-    });
+    })?;
+    Ok(())
 }
 
 #[cfg(test)]
@@ -50,7 +53,7 @@ mod tests {
     #[test]
     fn a_freed_block_is_returned_although_nothing_else_happens() {
         const BYTES: usize = 8 << 20;
-        start_purger();
+        start_purger().expect("a thread");
         // SAFETY: the block is written within its length, and freed once.
         let address = unsafe {
             let block = mi_malloc(BYTES).cast::<u8>();

@@ -40,7 +40,7 @@ fn notify_ready() -> io::Result<()> {
 pub(crate) fn runtime() -> Result<Runtime, String> {
     tenet_runtime::raise_descriptor_limit();
     grow_descriptor_table();
-    tenet_heap::start_purger();
+    tenet_heap::start_purger().map_err(|error| no_threads(&error))?;
     start(&mut Builder::new_multi_thread())
 }
 
@@ -56,7 +56,11 @@ pub(crate) fn peer_runtime() -> Result<Runtime, String> {
 
 fn start(builder: &mut Builder) -> Result<Runtime, String> {
     let runtime = builder.enable_all().build();
-    runtime.map_err(|error| format!("failed to start threads: {error}"))
+    runtime.map_err(|error| no_threads(&error))
+}
+
+fn no_threads(error: &io::Error) -> String {
+    format!("failed to start threads: {error}")
 }
 
 /// Opts out of transparent huge pages, which many distributions give to every process. They hold on to
