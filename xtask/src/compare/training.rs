@@ -135,7 +135,18 @@ fn maintain(
     repo.output(".", tenet.program(), restore)?;
     server.end(End::Stop);
     server.start_again()?;
+    serve_aged(bench, server)?;
     tenet.add_learner(repo, server, bench).map(drop)
+}
+
+/// Reads, overwrites and compacts the records of rewritten files, which are searched in another way.
+fn serve_aged(bench: &Bench, server: &Server) -> Result<(), Failure> {
+    let members = slice::from_ref(server);
+    run(bench, members, &format!("pages {KEYS}"))?;
+    for call in ["range", "txn --val-size 500"] {
+        for_a_second(bench, members, &format!("{call} {}", CLIENTS[1]))?;
+    }
+    store::compact(server, bench).map(drop)
 }
 
 /// `call` begins with the command, and its flags replace those of [`KEYS`].
