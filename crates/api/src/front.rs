@@ -18,6 +18,7 @@ use crate::{
 };
 use futures_util::future::Either;
 use prost::Message as _;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_proto::ApiError;
@@ -135,11 +136,12 @@ impl<B: Backend> Front<B> {
     #[inline]
     pub fn run<M: Unary>(&self, call: &Call, request: M::Request) -> impl Answer<M::Response> {
         // Known at compile time, so a put or a get does not pay for the check of others.
+        // The box keeps it out of their futures too.
         if const { is_checked_first(M::METHOD) } {
-            Either::Left(async move {
+            Either::Left(Box::pin(async move {
                 self.authorize(call).await?;
                 M::run(self, call, request).await
-            })
+            }))
         } else {
             Either::Right(M::run(self, call, request))
         }
@@ -170,15 +172,15 @@ impl<B: Backend> Front<B> {
     /// # Errors
     /// As etcd's Range.
     #[inline]
-    pub async fn open_range(
+    pub fn open_range(
         &self,
         call: &Call,
         request: RangeRequest,
-    ) -> Result<RangeAnswer<B::LongRange>, Status> {
+    ) -> impl Answer<RangeAnswer<B::LongRange>> {
         if !request.serializable && self.0.backend.is_learner() {
-            return Err(ApiError::NotSupportedForLearner.into());
+            return Either::Left(ready(Err(ApiError::NotSupportedForLearner.into())));
         }
-        self.0.backend.open_range(call, request).await
+        Either::Right(self.0.backend.open_range(call, request))
     }
 
     /// Runs a call that a part of the server makes for the client of `outer`. It is logged if it is

@@ -1,9 +1,11 @@
 //! The KV service on this member.
+//!
+//! A block captures the request of a common call, since an `async fn` may store it twice.
 
 use crate::LocalMember;
 use crate::member::is_long;
 use crate::task::own_task;
-use futures_util::TryFutureExt as _;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use std::future::Future;
 use std::pin::{Pin, pin};
 use tenet_api::{Answer, Call, KvService, Status};
@@ -21,27 +23,29 @@ impl KvService for LocalMember {
         Ok(self.node.range(request, &who).await?)
     }
 
-    async fn put(&self, call: &Call, request: pb::PutRequest) -> Result<pb::PutResponse, Status> {
+    fn put(&self, call: &Call, request: pb::PutRequest) -> impl Answer<pb::PutResponse> {
         let who = self.user_of(call);
-        Ok(timed(call, pin!(self.node.put(request, &who))).await?)
+        async move { Ok(timed(call, pin!(self.node.put(request, &who))).await?) }
     }
 
-    async fn delete_range(
+    fn delete_range(
         &self,
         call: &Call,
         request: pb::DeleteRangeRequest,
-    ) -> Result<pb::DeleteRangeResponse, Status> {
+    ) -> impl Answer<pb::DeleteRangeResponse> {
         let who = self.user_of(call);
-        Ok(timed(call, pin!(self.node.delete_range(request, &who))).await?)
+        async move { Ok(timed(call, pin!(self.node.delete_range(request, &who))).await?) }
     }
 
-    async fn txn(&self, call: &Call, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
+    fn txn(&self, call: &Call, request: pb::TxnRequest) -> impl Answer<pb::TxnResponse> {
         let who = self.user_of(call);
-        if has_long_range(&request) {
-            let (node, who) = (self.node.clone(), who.into_owned());
-            return Ok(own_task(async move { node.txn(request, &who).await }).await?);
+        async move {
+            if has_long_range(&request) {
+                let (node, who) = (self.node.clone(), who.into_owned());
+                return Ok(own_task(async move { node.txn(request, &who).await }).await?);
+            }
+            Ok(timed(call, pin!(self.node.txn(request, &who))).await?)
         }
-        Ok(timed(call, pin!(self.node.txn(request, &who))).await?)
     }
 
     fn compact(
@@ -54,12 +58,13 @@ impl KvService for LocalMember {
 }
 
 /// Runs a write, and tells the call when it reached its steps.
-pub(crate) async fn timed<F: Future>(call: &Call, write: Pin<&mut F>) -> F::Output {
-    let (result, steps) = with_steps(write).await;
-    if let Some(steps) = steps {
-        call.steps.set(steps.proposed, steps.committed);
-    }
-    result
+pub(crate) fn timed<F: Future>(call: &Call, write: Pin<&mut F>) -> impl Future<Output = F::Output> {
+    with_steps(write).map(|(result, steps)| {
+        if let Some(steps) = steps {
+            call.steps.set(steps.proposed, steps.committed);
+        }
+        result
+    })
 }
 
 fn has_long_range(request: &pb::TxnRequest) -> bool {
@@ -69,4 +74,26 @@ fn has_long_range(request: &pb::TxnRequest) -> bool {
         Some(Request::RequestTxn(txn)) => has_long_range(txn),
         _ => false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_api::{Front, KvDeleteRange, KvPut, KvTxn};
+
+    fn future_bytes<R, F>(_: fn(&'static Front<LocalMember>, &'static Call, R) -> F) -> usize {
+        size_of::<F>()
+    }
+
+    #[test]
+    fn the_futures_of_common_calls_stay_small() {
+        // Every call of a connection takes the memory of the largest.
+        let sizes = [
+            future_bytes(Front::run::<KvPut>),
+            future_bytes(Front::run::<KvDeleteRange>),
+            future_bytes(Front::run::<KvTxn>),
+            future_bytes(Front::open_range),
+        ];
+        assert!(sizes.iter().all(|bytes| *bytes <= 576), "{sizes:?}");
+    }
 }

@@ -111,22 +111,24 @@ impl Backend for LocalMember {
     type Chunks = Chunks;
     type Watches = Watches;
 
-    async fn open_range(
+    fn open_range(
         &self,
         call: &Call,
         request: pb::RangeRequest,
-    ) -> Result<RangeAnswer<RemainingRange>, Status> {
+    ) -> impl Answer<RangeAnswer<RemainingRange>> {
         let who = self.user_of(call);
-        let opened = if is_long(&request) {
-            let (node, who) = (self.node.clone(), who.into_owned());
-            own_task(async move { node.open_range(request, &who).await }).await?
-        } else {
-            self.node.open_range(request, &who).await?
-        };
-        Ok(match opened {
-            tenet_runtime::OpenedRange::Whole(response) => RangeAnswer::Whole(response),
-            tenet_runtime::OpenedRange::Long(range) => RangeAnswer::Long(RemainingRange(range)),
-        })
+        async move {
+            let opened = if is_long(&request) {
+                let (node, who) = (self.node.clone(), who.into_owned());
+                own_task(async move { node.open_range(request, &who).await }).await?
+            } else {
+                self.node.open_range(request, &who).await?
+            };
+            Ok(match opened {
+                tenet_runtime::OpenedRange::Whole(response) => RangeAnswer::Whole(response),
+                tenet_runtime::OpenedRange::Long(range) => RangeAnswer::Long(RemainingRange(range)),
+            })
+        }
     }
 
     async fn range_stream(&self, call: &Call, request: pb::RangeRequest) -> Result<Chunks, Status> {

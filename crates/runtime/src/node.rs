@@ -15,7 +15,7 @@ use crate::reads::{ColdReads, ReadBudget, Watches};
 use crate::snapshot::SnapshotPermits;
 use crate::store_thread::{StoreThread, run_keeper};
 use crate::threads::{self, LeaseTime, Mail, Mailboxes};
-use crate::waiter::TaskWaiter;
+use crate::waiter::{Answered, TaskWaiter};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -323,34 +323,50 @@ impl Node {
     ///
     /// # Errors
     /// As etcd's Put.
-    pub async fn put(&self, request: PutRequest, who: &AuthInfo) -> Result<PutResponse, ApiError> {
-        match self.write(Write::Put(request), who).await? {
-            Response::Put(response) => Ok(response),
+    pub fn put(
+        &self,
+        request: PutRequest,
+        who: &AuthInfo,
+    ) -> impl Future<Output = Result<PutResponse, ApiError>> {
+        self.write_and(Write::Put(request), who, |response| match response {
+            Response::Put(response) => response,
             other => unexpected(&other),
-        }
+        })
     }
 
     /// Deletes keys.
     ///
     /// # Errors
     /// As etcd's DeleteRange.
-    pub async fn delete_range(
+    pub fn delete_range(
         &self,
         request: DeleteRangeRequest,
         who: &AuthInfo,
-    ) -> Result<DeleteRangeResponse, ApiError> {
-        match self.write(Write::DeleteRange(request), who).await? {
-            Response::DeleteRange(response) => Ok(response),
+    ) -> impl Future<Output = Result<DeleteRangeResponse, ApiError>> {
+        let write = Write::DeleteRange(request);
+        self.write_and(write, who, |response| match response {
+            Response::DeleteRange(response) => response,
             other => unexpected(&other),
-        }
+        })
     }
 
     /// Runs a transaction; one that only reads is not proposed.
     ///
     /// # Errors
     /// As etcd's Txn.
-    pub async fn txn(&self, request: TxnRequest, who: &AuthInfo) -> Result<TxnResponse, ApiError> {
-        if is_read_only(&request) {
+    pub fn txn(
+        &self,
+        request: TxnRequest,
+        who: &AuthInfo,
+    ) -> impl Future<Output = Result<TxnResponse, ApiError>> {
+        let unpack = |response| match response {
+            Response::Txn(response) => response,
+            other => unexpected(&other),
+        };
+        async move {
+            if !is_read_only(&request) {
+                return self.write_and(Write::Txn(request), who, unpack).await;
+            }
             check_txn(&request, self.0.frontend.limits().txn_ops_max)?;
             if !is_serializable(&request) {
                 self.read_barrier().await?;
@@ -358,29 +374,33 @@ impl Node {
             let begin = Instant::now();
             let result = self.read_txn(request, who).await;
             self.0.metrics.read_txn(&result, begin);
-            return result;
-        }
-        match self.write(Write::Txn(request), who).await? {
-            Response::Txn(response) => Ok(response),
-            other => unexpected(&other),
+            result
         }
     }
 
     /// Runs a read-only transaction: on this task if it reads little, and from memory, else on a
     /// thread that may block.
     async fn read_txn(&self, request: TxnRequest, who: &AuthInfo) -> Result<TxnResponse, ApiError> {
-        let frontend = &self.0.frontend;
-        let cached = frontend.read_txn_cached(&request, who);
-        if let Err(ReadFailure::Refused(ApiError::PermissionDenied)) = &cached {
-            let (key, range_end) = first_key(&request);
-            self.denied(who, "txn", key, range_end);
-        }
-        if let Some(response) = cached.map_err(read_error)? {
+        if let Some(response) = self.read_txn_cached(&request, who)? {
             return Ok(response);
         }
         let (node, who) = (self.clone(), who.clone());
         let read = move || node.0.frontend.read_txn(&request, &who);
-        self.0.cold_reads.run(read).await?.map_err(read_error)
+        let cold = Box::pin(self.0.cold_reads.run(read));
+        cold.await?.map_err(read_error)
+    }
+
+    fn read_txn_cached(
+        &self,
+        request: &TxnRequest,
+        who: &AuthInfo,
+    ) -> Result<Option<TxnResponse>, ApiError> {
+        let cached = self.0.frontend.read_txn_cached(request, who);
+        if let Err(ReadFailure::Refused(ApiError::PermissionDenied)) = &cached {
+            let (key, range_end) = first_key(request);
+            self.denied(who, "txn", key, range_end);
+        }
+        cached.map_err(read_error)
     }
 
     /// Compacts the history. A physical compaction returns only once this member has freed the
@@ -711,12 +731,16 @@ impl Node {
         &self,
         make: impl FnOnce(TaskWaiter) -> Input<TaskWaiter>,
     ) -> Result<Outcome, ApiError> {
-        if self.0.mailboxes.is_stopping() {
-            return Err(ApiError::Stopped);
-        }
+        self.send(make).result(self.cold_reads()).await
+    }
+
+    /// Sends a request to the consensus thread. If the member stops, its result is [`ApiError::Stopped`].
+    pub(crate) fn send(&self, make: impl FnOnce(TaskWaiter) -> Input<TaskWaiter>) -> Answered {
         let (waiter, answered) = TaskWaiter::new();
-        self.0.mailboxes.request(make(waiter));
-        answered.result(self.cold_reads()).await
+        if !self.0.mailboxes.is_stopping() {
+            self.0.mailboxes.request(make(waiter));
+        }
+        answered
     }
 
     pub(crate) async fn ask_applier(
@@ -738,6 +762,6 @@ pub(crate) fn read_error(error: ReadFailure) -> ApiError {
     error.into()
 }
 
-pub(crate) fn unexpected<T>(response: &Response) -> Result<T, ApiError> {
+pub(crate) fn unexpected(response: &Response) -> ! {
     unreachable!("the state machine returned the response of another request: {response:?}")
 }

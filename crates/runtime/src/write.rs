@@ -1,4 +1,7 @@
 //! Writes: checked and encoded on the calling task, then proposed and awaited.
+//!
+//! Thousands wait at once, so their futures are kept small: rare steps are boxed, and a request is
+//! captured by a block, since an `async fn` would store it twice.
 
 use crate::node::Node;
 use crate::waiter::TaskWaiter;
@@ -30,31 +33,51 @@ impl Node {
     }
 
     pub(crate) async fn write(&self, write: Write, who: &AuthInfo) -> Result<Response, ApiError> {
+        self.write_and(write, who, |response| response).await
+    }
+
+    /// Runs a write, and returns what `unpack` makes of its response.
+    pub(crate) fn write_and<T>(
+        &self,
+        write: Write,
+        who: &AuthInfo,
+        unpack: impl FnOnce(Response) -> T,
+    ) -> impl Future<Output = Result<T, ApiError>> {
         let name = write.name();
-        let prepared = match self.frontend().prepare(write, who) {
-            Ok(prepared) => prepared,
-            Err(error) => {
-                if error == ApiError::NoSpace {
-                    self.raise_space_alarm();
-                }
-                return Err(error);
+        async move {
+            let mut prepared = self.prepare(write, who)?;
+            if let Err(error) = self.frontend().check_rights(&prepared) {
+                Box::pin(self.confirm_rejection(&prepared, error, who)).await?;
             }
-        };
-        if let Err(error) = self.frontend().check_rights(&prepared) {
-            Box::pin(self.confirm_rejection(&prepared, error, who)).await?;
+            if needs_records(&prepared.request) {
+                prepared = Box::pin(self.read_needed(prepared)).await?;
+            }
+            if self.mailboxes().store_lag.holds_clients() {
+                Box::pin(self.await_store(&prepared.request)).await;
+            }
+            let again = match self.propose(prepared).await {
+                Ok(Outcome::Outdated(data)) => Box::pin(self.propose_again(data, who)),
+                outcome => return self.response_of(name, outcome).map(unpack),
+            };
+            self.response_of(name, again.await).map(unpack)
         }
-        let prepared = if needs_records(&prepared.request) {
-            Box::pin(self.read_needed(prepared)).await?
-        } else {
-            prepared
-        };
-        if self.mailboxes().store_lag.holds_clients() {
-            Box::pin(self.await_store(&prepared.request)).await;
-        }
-        let outcome = match self.propose(prepared).await {
-            Ok(Outcome::Outdated(data)) => Box::pin(self.propose_again(data, who)).await,
-            outcome => outcome,
-        };
+    }
+
+    #[inline]
+    fn prepare(&self, write: Write, who: &AuthInfo) -> Result<Prepared, ApiError> {
+        self.frontend().prepare(write, who).inspect_err(|error| {
+            if *error == ApiError::NoSpace {
+                self.raise_space_alarm();
+            }
+        })
+    }
+
+    #[inline]
+    fn response_of(
+        &self,
+        name: &str,
+        outcome: Result<Outcome, ApiError>,
+    ) -> Result<Response, ApiError> {
         match outcome {
             Ok(Outcome::Applied(mut response)) => {
                 self.frontend().complete(&mut response);
@@ -83,15 +106,19 @@ impl Node {
         }
     }
 
-    async fn propose(&self, prepared: Prepared) -> Result<Outcome, ApiError> {
+    /// Proposes at once, not at the first poll.
+    #[inline]
+    fn propose(&self, prepared: Prepared) -> impl Future<Output = Result<Outcome, ApiError>> {
         let pending = Pending(&self.metrics().proposals_failed);
-        let outcome = self.ask(|waiter| Input::Propose(Proposal { prepared, waiter }));
-        let outcome = outcome.await;
-        // Other errors are results of an applied entry.
-        if !matches!(&outcome, Err(error) if error.code() == Code::Unavailable) {
-            std::mem::forget(pending);
+        let answered = self.send(|waiter| Input::Propose(Proposal { prepared, waiter }));
+        async move {
+            let outcome = answered.result(self.cold_reads()).await;
+            // Other errors are results of an applied entry.
+            if !matches!(&outcome, Err(error) if error.code() == Code::Unavailable) {
+                std::mem::forget(pending);
+            }
+            outcome
         }
-        outcome
     }
 
     /// Proposes a write again whose entry was rejected, without effect, because the users had

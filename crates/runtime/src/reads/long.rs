@@ -132,39 +132,42 @@ impl Node {
     ///
     /// # Errors
     /// As etcd's Range.
-    pub async fn open_range(
+    #[expect(clippy::manual_async_fn, reason = "it would store the request twice")]
+    pub fn open_range(
         &self,
         request: RangeRequest,
         who: &AuthInfo,
-    ) -> Result<OpenedRange, ApiError> {
-        check_range(&request)?;
-        if !request.serializable {
-            self.read_barrier().await?;
-        }
-        let view = self.readable(&request, who)?;
-        let begin = Instant::now();
-        let opened = match view.open_range(&request, ReadMode::Cached) {
-            // Rare paths are boxed to keep this future small.
-            Err(error) if error.is_cold() => Box::pin(self.open_cold(&view, &request)).await?,
-            other => other,
-        };
-        self.metrics().read(opened.is_ok(), begin);
-        match opened.map_err(|error| self.failed_read(error))? {
-            Opened::Whole(result) => Ok(OpenedRange::Whole(RangeResponse {
-                header: Some(self.header_at(view.revision())),
-                kvs: result.kvs,
-                more: result.more,
-                count: result.count,
-            })),
-            Opened::Long(mut range) => {
-                while range.measure(&view, RANGE_STEP_ENTRIES).is_none() {
-                    tokio::task::yield_now().await;
-                }
-                let share = self.read_budget().share();
-                let answer = LongRangeResponse::new(self, view, range, share);
-                Ok(OpenedRange::Long(Box::new(answer)))
+    ) -> impl Future<Output = Result<OpenedRange, ApiError>> {
+        async move {
+            check_range(&request)?;
+            if !request.serializable {
+                self.read_barrier().await?;
             }
-            Opened::Sorted => Box::pin(self.sort(view, request)).await,
+            let view = self.readable(&request, who)?;
+            let begin = Instant::now();
+            let opened = match view.open_range(&request, ReadMode::Cached) {
+                // Rare paths are boxed to keep this future small.
+                Err(error) if error.is_cold() => Box::pin(self.open_cold(&view, &request)).await?,
+                other => other,
+            };
+            self.metrics().read(opened.is_ok(), begin);
+            match opened.map_err(|error| self.failed_read(error))? {
+                Opened::Whole(result) => Ok(OpenedRange::Whole(RangeResponse {
+                    header: Some(self.header_at(view.revision())),
+                    kvs: result.kvs,
+                    more: result.more,
+                    count: result.count,
+                })),
+                Opened::Long(mut range) => {
+                    while range.measure(&view, RANGE_STEP_ENTRIES).is_none() {
+                        tokio::task::yield_now().await;
+                    }
+                    let share = self.read_budget().share();
+                    let answer = LongRangeResponse::new(self, view, range, share);
+                    Ok(OpenedRange::Long(Box::new(answer)))
+                }
+                Opened::Sorted => Box::pin(self.sort(view, request)).await,
+            }
         }
     }
 

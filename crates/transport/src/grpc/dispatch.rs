@@ -9,6 +9,7 @@ use super::head::Head;
 use super::long::Wrapping;
 use super::sides::{Incoming, Outgoing};
 use super::{keep_alive, watch};
+use futures_util::future::Either;
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -107,12 +108,13 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             let work = pin!(front.open_range(&self.call, request));
             race(&mut self.outbound, self.call.deadline, work).await
         };
-        match opened.flatten() {
-            Ok(RangeAnswer::Whole(response)) => self.answer::<KvRange>(Ok(response)).await,
+        let answer = match opened.flatten() {
+            Ok(RangeAnswer::Whole(response)) => Either::Left(self.answer::<KvRange>(Ok(response))),
             // Boxed, so that the future of a common call stays small.
-            Ok(RangeAnswer::Long(response)) => Box::pin(self.answer_long(response)).await,
-            Err(status) => self.answer::<KvRange>(Err(status)).await,
-        }
+            Ok(RangeAnswer::Long(response)) => Either::Right(Box::pin(self.answer_long(response))),
+            Err(status) => return self.fail(&status),
+        };
+        answer.await;
     }
 
     /// Sends the chunks one by one, each as the client's window opens.
@@ -182,6 +184,6 @@ mod tests {
     fn calls_stay_small() {
         // Each call is moved to the heap once, and a thousand may wait on one connection.
         let bytes = future_bytes(serve::<Fake>);
-        assert!(bytes <= 2_048, "a call takes {bytes} bytes");
+        assert!(bytes <= 1_464, "a call takes {bytes} bytes");
     }
 }

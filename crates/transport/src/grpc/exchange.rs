@@ -129,7 +129,7 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
         if self.is_unary() {
             self.record.start();
             if let Err(status) = self.admit(front) {
-                self.answer::<M>(Err(status)).await;
+                self.fail(&status);
                 return None;
             }
         } else if let Err(status) = self.expect_end().await {
@@ -190,44 +190,59 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
         race(&mut self.outbound, self.call.deadline, work).await
     }
 
-    /// Ends a unary call with its response or an error.
-    pub(super) async fn answer<M: Rpc>(&mut self, result: Result<M::Response, Status>) {
-        let response = match result {
-            Ok(response) => response,
-            Err(status) => {
-                self.record.log_if_slow(&self.call, || None);
-                return self.finish_unary(&status);
+    /// Ends a unary call with its response or an error. It encodes at once, so that the future stores
+    /// only bytes.
+    pub(super) fn answer<M: Rpc>(
+        &mut self,
+        result: Result<M::Response, Status>,
+    ) -> impl Future<Output = ()> {
+        let response = result.inspect_err(|status| self.fail(status)).ok();
+        let framed = response.and_then(|response| self.frame_response::<M>(&response));
+        async move {
+            if let Some(framed) = framed
+                && self.outbound.send(framed).await.is_ok()
+            {
+                self.outbound.finish(&Status::OK);
             }
-        };
+        }
+    }
+
+    /// Ends a unary call with an error.
+    pub(super) fn fail(&mut self, status: &Status) {
+        self.record.log_if_slow(&self.call, || None);
+        self.finish_unary(status);
+    }
+
+    /// Records and encodes the response of a unary call. `None` if the call has ended.
+    fn frame_response<M: Rpc>(&mut self, response: &M::Response) -> Option<Bytes> {
         let len = response.encoded_len();
-        let described = || Some((M::key_count(&response), len as i64));
+        let described = || Some((M::key_count(response), len as i64));
         self.record.log_if_slow(&self.call, described);
         if let Err(status) = fits(len as u64, self.call.method) {
-            return self.finish_unary(&status);
+            self.finish_unary(&status);
+            return None;
         }
         self.record.sent(1, len as u64);
-        self.record.response(&response);
+        self.record.response(response);
         self.record.handled(Code::Ok);
-        if self.message(response, len).await.is_ok() {
-            self.outbound.finish(&Status::OK);
-        }
+        Some(self.frame(response, len))
     }
 
     /// Sends one message of a streamed response.
     pub(super) async fn send(&mut self, message: impl Message) -> Result<(), Gone> {
         let len = message.encoded_len();
         self.record.sent(1, len as u64);
-        self.message(message, len).await
-    }
-
-    async fn message(&mut self, message: impl Message, len: usize) -> Result<(), Gone> {
-        let framed = if self.outbound.gzip() {
-            frames::gzipped(&message)
-        } else {
-            frames::framed(&message, len)
-        };
+        let framed = self.frame(&message, len);
         drop(message);
         self.outbound.send(framed).await
+    }
+
+    fn frame(&self, message: &impl Message, len: usize) -> Bytes {
+        if self.outbound.gzip() {
+            frames::gzipped(message)
+        } else {
+            frames::framed(message, len)
+        }
     }
 
     /// Ends a unary call without a response. As in etcd, it counts as one sent message.
