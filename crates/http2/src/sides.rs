@@ -2,12 +2,13 @@
 
 use crate::frame::{Reason, StreamId};
 use crate::hpack::Fields;
-use crate::streams::{Part, Streams};
+use crate::streams::{Part, Streams, remind_by};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tenet_base::limits::RESPONSE_PIECE_BYTES;
+use tokio::time::Instant;
 
 /// The stream has closed: the client has reset it or closed the connection, or the response has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -118,6 +119,14 @@ impl Responder {
     #[inline]
     pub fn poll_gone(&mut self, cx: &Context<'_>) -> Poll<Gone> {
         self.stream.streams.lock().poll_gone(self.stream.id, cx)
+    }
+
+    /// Asks to be woken once, no later than `deadline`, which costs less than a timer. Returns whether
+    /// that will happen.
+    #[inline]
+    #[must_use]
+    pub fn remind_by(&mut self, cx: &Context<'_>, deadline: Instant) -> bool {
+        remind_by(&self.stream.streams, self.stream.id, cx.waker(), deadline)
     }
 
     /// Ends the response with trailers, or with its headers if it has no body. Does nothing if the

@@ -3,17 +3,20 @@
 //! Invariants: every received byte of a DATA frame is released to the connection's window once,
 //! when it is taken or its stream closes; nothing is framed for a stream after it has closed.
 
+mod reminders;
 mod requests;
 mod responses;
 
 use crate::frame::{Reason, StreamId, WINDOW_BYTES_DEFAULT};
 use crate::output::Output;
 use crate::window::ReceiveWindow;
+pub(crate) use reminders::remind_by;
 use requests::Request;
 pub(crate) use responses::Part;
 use responses::{Response, Schedule};
 use std::task::Waker;
 use tenet_base::limits::CONNECTION_WINDOW_BYTES;
+use tokio::time::Instant;
 
 /// An empty table with room for more streams than this is freed.
 const KEPT_STREAMS_MAX: usize = 512;
@@ -32,6 +35,8 @@ pub(crate) struct Streams {
     pub(crate) output: Output,
     receive_window: ReceiveWindow,
     schedule: Schedule,
+    /// When the streams that await a reminder are woken.
+    reminder: Option<Instant>,
     /// The task of the connection, while it would not write new frames by itself.
     pub(crate) idle_writer: Option<Waker>,
 }
@@ -45,6 +50,7 @@ impl Streams {
             output,
             receive_window: ReceiveWindow::new(CONNECTION_WINDOW_BYTES),
             schedule: Schedule::new(),
+            reminder: None,
             idle_writer: None,
         }
     }

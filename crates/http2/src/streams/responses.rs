@@ -55,7 +55,8 @@ pub(super) struct Response {
     credit_bytes: i64,
     is_in_line: bool,
     waits_for_room: bool,
-    writer: Option<Waker>,
+    pub(super) awaits_reminder: bool,
+    pub(super) writer: Option<Waker>,
 }
 
 impl Response {

@@ -284,14 +284,15 @@ pub(super) fn fits(len: u64, method: Method) -> Result<(), Status> {
 }
 
 /// Runs `work` until it is done, the deadline passes or the client has gone. The timer is created
-/// only if the work is not done at the first poll. The work is passed pinned, so that the future
-/// does not store it twice.
+/// only if the work has to wait, and no reminder of the connection ends that wait. The work is passed
+/// pinned, so that the future does not store it twice.
 pub(super) async fn race<F: Future>(
     outbound: &mut impl Outgoing,
     deadline: Option<Instant>,
     mut work: Pin<&mut F>,
 ) -> Result<F::Output, Status> {
     let mut timer = pin!(None);
+    let mut is_first_wait = true;
     poll_fn(|cx| {
         if let Poll::Ready(done) = work.as_mut().poll(cx) {
             return Poll::Ready(Ok(done));
@@ -300,6 +301,9 @@ pub(super) async fn race<F: Future>(
             return Poll::Ready(Err(Status::CANCELED));
         }
         if let Some(deadline) = deadline {
+            if std::mem::take(&mut is_first_wait) && outbound.remind_by(cx, deadline) {
+                return Poll::Pending;
+            }
             if timer.is_none() {
                 timer.set(Some(sleep_until(deadline)));
             }

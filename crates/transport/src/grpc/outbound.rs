@@ -13,6 +13,7 @@ use std::task::{Context, Poll, ready};
 use tenet_api::Status;
 use tenet_base::limits::STREAM_QUEUED_BYTES_MAX;
 use tenet_http2::{CommonFields, Fields, Responder};
+use tokio::time::Instant;
 
 /// The headers of nearly all responses.
 static USUAL_HEADERS: CommonFields = &[(":status", "200"), ("content-type", "application/grpc")];
@@ -56,6 +57,11 @@ impl Outgoing for Outbound {
     #[inline]
     fn poll_gone(&mut self, cx: &mut Context<'_>) -> Poll<Gone> {
         self.responder.poll_gone(cx)
+    }
+
+    #[inline]
+    fn remind_by(&mut self, cx: &Context<'_>, deadline: Instant) -> bool {
+        self.responder.remind_by(cx, deadline)
     }
 
     async fn send(&mut self, message: Bytes) -> Result<(), Gone> {

@@ -9,6 +9,7 @@ use std::future::{Future, poll_fn};
 use std::task::{Context, Poll};
 use tenet_api::Status;
 pub(crate) use tenet_http2::Gone;
+use tokio::time::Instant;
 
 /// The result of a receive operation.
 pub(crate) enum Received {
@@ -40,6 +41,11 @@ pub(crate) trait Outgoing: Send {
 
     /// Ready once the client has reset the stream or closed the connection.
     fn poll_gone(&mut self, cx: &mut Context<'_>) -> Poll<Gone>;
+
+    /// See [`tenet_http2::Responder::remind_by`].
+    fn remind_by(&mut self, _: &Context<'_>, _deadline: Instant) -> bool {
+        false
+    }
 
     /// Sends one message. A long one waits for the client.
     fn send(&mut self, message: Bytes) -> impl Future<Output = Result<(), Gone>> + Send;

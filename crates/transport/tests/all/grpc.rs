@@ -369,6 +369,34 @@ async fn a_deadline_ends_the_call() {
 }
 
 #[tokio::test]
+async fn calls_that_wait_together_each_end_at_their_own_deadline() {
+    let server = Server::start();
+    server.fake.delay_puts(Duration::from_secs(60));
+    let mut client = server.client().await;
+    let put = pb::PutRequest {
+        key: Bytes::from_static(b"k"),
+        ..Default::default()
+    };
+    let (began, mut calls) = (std::time::Instant::now(), Vec::new());
+    for (timeout_ms, is_whole) in [(1_500, true), (1_200, true), (900, false), (50, true)] {
+        let head = request(PUT).header("grpc-timeout", format!("{timeout_ms}m"));
+        let (answer, mut stream) = client.open(head).await;
+        if is_whole {
+            stream
+                .send_data(frame(0, &put.encode_to_vec()), true)
+                .expect("open");
+        }
+        calls.push((timeout_ms, answer, stream));
+    }
+    for (timeout_ms, answer, _stream) in calls.into_iter().rev() {
+        let ended = tokio::time::timeout(Duration::from_secs(20), reply(answer)).await;
+        let ended = ended.expect("in time").expect("an answer");
+        assert_failed(&ended, 4, "context deadline exceeded");
+        assert!(began.elapsed() >= Duration::from_millis(timeout_ms));
+    }
+}
+
+#[tokio::test]
 async fn a_client_that_requires_a_leader_gets_an_error_without_one() {
     let server = Server::start();
     let mut client = server.client().await;
