@@ -95,6 +95,7 @@ impl Describe for Load {
             "threads": self.threads,
             "warm_up_s": self.warm_up.as_secs_f64(),
             "rate": self.rate,
+            "timeout_s": self.common.timeout.map(|timeout| timeout.as_secs_f64()),
         });
         match &self.call {
             Call::Put {

@@ -17,6 +17,12 @@ pub(crate) static USER: Flag = Flag::new(
     "",
     "User as NAME:PASSWORD. Each connection logs in once, and sends its token with every call.",
 );
+pub(crate) static TIMEOUT: Flag = Flag::new(
+    "timeout",
+    Kind::Duration,
+    "0s",
+    "Deadline that each call sends to the server, as those of Kubernetes do; 0 for none. Streams have none.",
+);
 pub(crate) static JSON: Flag = Flag::new(
     "json",
     Kind::Bool,
@@ -241,7 +247,7 @@ pub(crate) static FLOOR_VALUE_SIZE: Flag = Flag::new(
 
 pub(crate) const REPORT: Group = Group {
     title: "Report",
-    flags: &[&ENDPOINTS, &USER, &JSON, &QUIET, &SERVER_PID],
+    flags: &[&ENDPOINTS, &USER, &TIMEOUT, &JSON, &QUIET, &SERVER_PID],
 };
 pub(crate) const KEY_FLAGS: Group = Group {
     title: "Keys",

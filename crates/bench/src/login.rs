@@ -78,7 +78,10 @@ pub(crate) async fn connect(
         let answer: AuthenticateResponse = connection.call_decoded(user.login()).await?;
         connection.with_token(path, &answer.token)
     };
-    opened.await.map_err(|source| match source {
+    let opened = opened
+        .await
+        .map(|opened| opened.with_timeout(common.timeout));
+    opened.map_err(|source| match source {
         CallError::Status { .. } => BenchError::Login(source),
         source => BenchError::Connect {
             endpoint: endpoint.to_owned(),

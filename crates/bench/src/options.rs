@@ -15,7 +15,7 @@ use crate::flags::{
     KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART,
     PINNED, PREFIX, PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE,
     RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
-    TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    TIMEOUT, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::key_form::KeyForm;
@@ -150,6 +150,8 @@ pub(crate) struct Common {
     pub(crate) endpoints: Vec<String>,
     /// The user that logs in on every connection.
     pub(crate) user: Option<User>,
+    /// The timeout of each unary call.
+    pub(crate) timeout: Option<Duration>,
     pub(crate) json: bool,
     pub(crate) quiet: bool,
     /// The ids of the server's processes.
@@ -323,6 +325,9 @@ impl Load {
                 prev_kv: true,
                 ..
             } => return Err("--prev-kv does not work with --gateway".into()),
+            Call::Put { is_json: true, .. } if self.common.timeout.is_some() => {
+                return Err("--timeout does not work with --gateway".into());
+            }
             Call::Put {
                 space,
                 value_size,
@@ -598,6 +603,7 @@ fn leases(settings: &Settings) -> Result<Leases, String> {
 
 fn common(settings: &Settings) -> Result<Common, String> {
     Ok(Common {
+        timeout: Some(settings.duration(&TIMEOUT).to_std()).filter(|timeout| !timeout.is_zero()),
         user: User::parse(settings.text(&USER))?,
         endpoints: settings
             .list(&ENDPOINTS)
@@ -705,6 +711,7 @@ mod tests {
             ("bench put --order backwards", "--order"),
             ("bench put --gateway --leases 1", "--gateway"),
             ("bench put --gateway --prev-kv", "--gateway"),
+            ("bench put --gateway --timeout 1s", "--gateway"),
             ("bench put foo", "foo"),
             ("bench bogus", "bogus"),
             ("bench put --key-size 2", "--key-size is 2"),

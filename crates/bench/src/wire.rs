@@ -9,6 +9,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::client::{ResponseFuture, SendRequest};
@@ -111,6 +112,19 @@ pub(crate) struct Connection {
 struct Head {
     uri: Uri,
     headers: HeaderMap,
+    /// `grpc-timeout`, for unary calls only.
+    timeout: Option<HeaderValue>,
+}
+
+/// A timeout as gRPC writes it, with at most eight digits.
+fn timeout_value(timeout: Duration) -> HeaderValue {
+    const NUMBER_MAX: u128 = 99_999_999;
+    let text = match (timeout.as_nanos().div_ceil(1_000), timeout.as_millis()) {
+        (micros @ ..=NUMBER_MAX, _) => format!("{micros}u"),
+        (_, millis @ ..=NUMBER_MAX) => format!("{millis}m"),
+        _ => format!("{}S", NUMBER_MAX.min(timeout.as_secs().into())),
+    };
+    HeaderValue::try_from(text).expect("digits and a letter")
 }
 
 impl Connection {
@@ -143,7 +157,11 @@ impl Connection {
         );
         Ok(Connection {
             send,
-            head: Arc::new(Head { uri, headers }),
+            head: Arc::new(Head {
+                uri,
+                headers,
+                timeout: None,
+            }),
         })
     }
 
@@ -164,9 +182,15 @@ impl Connection {
         Ok(self)
     }
 
+    /// The same connection, whose unary calls all carry the timeout.
+    pub(crate) fn with_timeout(mut self, timeout: Option<Duration>) -> Connection {
+        Arc::make_mut(&mut self.head).timeout = timeout.map(timeout_value);
+        self
+    }
+
     /// Opens a bidirectional stream.
     pub(crate) async fn open_stream(mut self) -> Result<Duplex, CallError> {
-        let (response, send) = self.request().await?;
+        let (response, send) = self.request(None).await?;
         Ok(Duplex {
             send,
             answer: Answer::Awaited(response),
@@ -175,13 +199,19 @@ impl Connection {
     }
 
     /// Starts a call.
-    async fn request(&mut self) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
+    async fn request(
+        &mut self,
+        timeout: Option<HeaderValue>,
+    ) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
         poll_fn(|context| self.send.poll_ready(context)).await?;
         let mut request = Request::new(());
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
         *request.uri_mut() = self.head.uri.clone();
         *request.headers_mut() = self.head.headers.clone();
+        if let Some(timeout) = timeout {
+            request.headers_mut().insert("grpc-timeout", timeout);
+        }
         Ok(self.send.send_request(request, false)?)
     }
 
@@ -216,7 +246,7 @@ impl Connection {
         framed: Bytes,
         mut on_chunk: impl FnMut(Bytes),
     ) -> Result<(), CallError> {
-        let (response, mut stream) = self.request().await?;
+        let (response, mut stream) = self.request(self.head.timeout.clone()).await?;
         stream.send_data(framed, true)?;
         let (parts, mut body) = accepted(response.await?)?.into_parts();
         if parts.headers.contains_key("grpc-status") {
@@ -346,6 +376,14 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(frame(&put).as_ref(), [0, 0, 0, 0, 3, 0x0a, 1, b'k']);
+    }
+
+    #[test]
+    fn a_timeout_has_at_most_eight_digits_and_is_never_zero() {
+        assert_eq!(timeout_value(Duration::from_nanos(1)), "1u");
+        assert_eq!(timeout_value(Duration::from_secs(34)), "34000000u");
+        assert_eq!(timeout_value(Duration::from_secs(100)), "100000m");
+        assert_eq!(timeout_value(Duration::MAX), "99999999S");
     }
 
     #[test]

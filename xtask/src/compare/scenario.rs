@@ -238,6 +238,10 @@ pub(super) const STEADY: &[(&str, &str)] = &[
         "txn --conns 8 --clients 1000",
     ),
     (
+        "transaction with a deadline, 8 connections x 1,000 clients",
+        "txn --conns 8 --clients 1000 --timeout 30s",
+    ),
+    (
         "event for one of 2,000 watchers of a key, 10 connections",
         "watch --watchers 2000 --conns 10 --clients 100 --key-space-size 1",
     ),

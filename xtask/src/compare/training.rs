@@ -18,9 +18,10 @@ const KEYS: &str = "--prefix /registry/pods/ --key-size 40 --key-space-size 2000
 /// Calls that every kind of server gets for a second each, from few clients and from many.
 const CALLS: &[&str] = &[
     "put --val-size 100",
-    "put --val-size 2000",
-    "txn --val-size 500",
+    "put --val-size 2000 --timeout 10s",
+    "txn --val-size 500 --timeout 10s",
     "range",
+    "range --timeout 10s",
     "range --consistency s --limit 20",
 ];
 const CLIENTS: [&str; 2] = ["--conns 3 --clients 3", "--conns 30 --clients 900"];
