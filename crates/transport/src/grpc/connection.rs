@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenet_api::{Backend, Caller, Front};
-use tenet_base::limits;
+use tenet_base::{cache_lines, limits};
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
@@ -175,10 +175,29 @@ impl<B> Link<B> {
     }
 }
 
+pin_project_lite::pin_project! {
+    /// A call that is loaded whole when it is polled. After a wait it is not in the cache, and its nested
+    /// futures would miss it one after the other.
+    struct Prefetched<C> {
+        #[pin]
+        call: C,
+    }
+}
+
+impl<C: Future> Future for Prefetched<C> {
+    type Output = C::Output;
+
+    #[inline]
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<C::Output> {
+        cache_lines::prefetch(&self.call);
+        self.project().call.poll(cx)
+    }
+}
+
 /// Runs the rounds. `C` is the future of one call.
 struct Driver<B, S, C, F> {
     connection: Connection<S, Request>,
-    calls: FuturesUnordered<C>,
+    calls: FuturesUnordered<Prefetched<C>>,
     link: Arc<Link<B>>,
     keepalive: Keepalive,
     serve: F,
@@ -310,7 +329,7 @@ where
             match request {
                 Request::Call(head) => {
                     let call = (self.serve)(self.link.clone(), head, body, responder);
-                    self.calls.push(call);
+                    self.calls.push(Prefetched { call });
                 }
                 Request::Rejected(rejection) => outbound::reject(responder, &rejection),
                 Request::Web(Err(reason)) => responder.reset(reason),
