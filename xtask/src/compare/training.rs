@@ -143,8 +143,7 @@ fn maintain(
 /// Reads, overwrites and compacts the records of rewritten files, which are searched in another way.
 fn serve_aged(bench: &Bench, server: &Server) -> Result<(), Failure> {
     let members = slice::from_ref(server);
-    run(bench, members, &format!("pages {KEYS}"))?;
-    for call in ["range", "txn --val-size 500"] {
+    for call in ["range", "range --limit 100", "txn --val-size 500"] {
         for_a_second(bench, members, &format!("{call} {}", CLIENTS[1]))?;
     }
     store::compact(server, bench).map(drop)
