@@ -6,6 +6,7 @@
 
 use crate::Rev;
 use crate::buckets::Buckets;
+use crate::record_set::bits;
 use std::ops::Range;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::search::partition_point;
@@ -67,6 +68,18 @@ fn push_unusual(list: &mut Vec<u32>, at: usize, number: u32, usual: impl Fn(usiz
     list.push(number);
 }
 
+/// Like [`push_unusual`], for a list whose length is known: `number` is the first of its `rest`.
+#[inline(always)]
+fn set_unusual(list: &mut Vec<u32>, rest: Range<usize>, number: u32, usual: impl Fn(usize) -> u32) {
+    if number != usual(rest.start) {
+        if list.is_empty() {
+            std::hint::cold_path();
+            *list = (0..rest.end).map(usual).collect();
+        }
+        list[rest.start] = number;
+    }
+}
+
 /// The directory of a finished segment.
 #[derive(Debug)]
 pub(crate) struct Directory {
@@ -120,19 +133,17 @@ impl Directory {
     ) -> Option<Directory> {
         let (mut distance, mut sub, mut end) = (0u32, first.sub, first.len);
         let mut ends = vec![End::new(end, first.tombstone, first.crc); records].into_boxed_slice();
-        let mut revs = Revs::default();
-        revs.push(0, distance, sub);
-        let mut is_dense = sub == 0;
-        for (slot, at) in ends.get_mut(1..)?.iter_mut().zip(1..) {
+        let (mut distances, mut subs) = (Vec::new(), Vec::new());
+        let later = ends.get_mut(1..)?;
+        set_unusual(&mut subs, 0..records, sub, |_| 0);
+        for (slot, at) in later.iter_mut().zip(1..) {
             let step = next()?;
             distance = distance.checked_add(u32::try_from(step.gap).ok()?)?;
             end = end.checked_add(step.len)?;
+            sub = Some(step.sub).filter(|next| step.gap > 0 || *next > sub)?;
             *slot = End::new(end, step.tombstone, step.crc);
-            is_dense &= (step.gap, step.sub) == (1, 0);
-            if !is_dense {
-                sub = Some(step.sub).filter(|next| step.gap > 0 || *next > sub)?;
-                revs.push(at, distance, sub);
-            }
+            set_unusual(&mut distances, at..records, distance, |at| at as u32);
+            set_unusual(&mut subs, at..records, sub, |_| 0);
         }
         let first = Rev::new(i64::try_from(first.gap).ok()?, first.sub);
         first.main.checked_add(distance.into())?;
@@ -140,9 +151,8 @@ impl Directory {
             first,
             span: u64::from(distance) + 1,
             ends,
-            buckets: Buckets::of(&revs.distances),
-            // The copy has no spare capacity.
-            revs: revs.clone(),
+            buckets: Buckets::of(&distances),
+            revs: Revs { distances, subs },
         })
     }
 
@@ -186,23 +196,32 @@ impl Directory {
         self.ends[at].crc
     }
 
-    /// A bit for each record that is `wanted`, by its revision, whether it is a tombstone, and its position.
+    /// A bit for each of up to 64 records, set for tombstones.
     #[inline]
-    pub(crate) fn select<E>(
+    pub(crate) fn tombstones(&self, slots: Range<usize>) -> u64 {
+        let ends = self.ends[slots].iter().map(|end| end.end);
+        // Most have none, and that is found for several at once.
+        match ends.clone().fold(0, |any, end| any | end) & TOMBSTONE {
+            0 => 0,
+            _ => bits(ends.map(|end| end & TOMBSTONE != 0)),
+        }
+    }
+
+    /// A bit for each of up to 64 records, by its main revision. `None` if one has a sub-revision.
+    #[inline]
+    pub(crate) fn bits_by_main(
         &self,
-        wanted: impl Fn(Rev, bool, usize) -> Result<bool, E>,
-    ) -> Result<Vec<u64>, E> {
-        let words = self
-            .ends
-            .chunks(64)
-            .zip((0..).step_by(64))
-            .map(|(ends, first)| {
-                ends.iter().zip(first..).try_fold(0, |bits, (end, at)| {
-                    let is_wanted = wanted(self.rev(at), end.end & TOMBSTONE != 0, at)?;
-                    Ok(bits | u64::from(is_wanted) << (at % 64))
-                })
-            });
-        words.collect()
+        slots: Range<usize>,
+        bit: impl Fn(i64) -> bool,
+    ) -> Option<u64> {
+        let subs = self.revs.subs.get(slots.clone()).unwrap_or_default();
+        let bit = |distance: u32| bit(self.first.main + i64::from(distance));
+        subs.iter()
+            .all(|sub| *sub == 0)
+            .then(|| match self.revs.distances.get(slots.clone()) {
+                Some(distances) => bits(distances.iter().map(|distance| bit(*distance))),
+                None => bits(slots.map(|at| bit(at as u32))),
+            })
     }
 
     /// The position of the record at `rev`.

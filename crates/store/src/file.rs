@@ -344,8 +344,8 @@ fn decode_directory(mut encoded: &[u8], records: u64, data_bytes: u64) -> Option
 
 #[inline(always)]
 fn take_step(encoded: &mut &[u8]) -> Option<Step> {
-    let (gap, sub) = (varint::take(encoded)?, varint::take(encoded)?);
-    let len = u32::try_from(varint::take(encoded)?).ok()?;
+    let [gap, sub, len] = take_numbers(encoded)?;
+    let len = u32::try_from(len).ok()?;
     let (crc, rest) = encoded.split_first_chunk()?;
     *encoded = rest;
     Some(Step {
@@ -355,6 +355,20 @@ fn take_step(encoded: &mut &[u8]) -> Option<Step> {
         len,
         crc: u32::from_le_bytes(*crc),
     })
+}
+
+/// The gap, the sub-revision and the length of a record. Its checksum must follow.
+#[inline(always)]
+fn take_numbers(encoded: &mut &[u8]) -> Option<[u64; 3]> {
+    let [gap, sub, low, high] = *encoded.first_chunk()?;
+    // Most records have 128 bytes to 16 kB, and follow the one before closely.
+    if let (..0x80, 0x80.., 1..0x80) = (gap | sub, low, high) {
+        *encoded = &encoded[4..];
+        let len = u64::from(low & 0x7f) | u64::from(high) << 7;
+        return Some([gap.into(), sub.into(), len]);
+    }
+    let (gap, sub) = (varint::take(encoded)?, varint::take(encoded)?);
+    Some([gap, sub, varint::take(encoded)?])
 }
 
 /// Writes a side file: one with opaque bytes, beside the segments.
@@ -414,5 +428,27 @@ impl SideWriter {
             DiskOp::SyncData { path: path.clone() },
             DiskOp::Close { path },
         ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_numbers_of_a_record_are_three_varints() {
+        const BORDERS: [u8; 5] = [0, 1, 0x7f, 0x80, 0xff];
+        for case in 0..5usize.pow(4) {
+            let start = [1, 5, 25, 125].map(|digit| BORDERS[case / digit % 5]);
+            let bytes = [start, [1; 4]].concat();
+            let (mut found, mut expected) = (&bytes[..], &bytes[..]);
+            let numbers = Option::from_iter((0..3).map(|_| varint::take(&mut expected)));
+            assert_eq!(
+                take_numbers(&mut found).map(Vec::from),
+                numbers,
+                "{start:?}"
+            );
+            assert_eq!(found, expected);
+        }
     }
 }

@@ -72,6 +72,12 @@ impl RecordSet {
     }
 }
 
+/// A word of up to 64 bits, the lowest first.
+#[inline(always)]
+pub(crate) fn bits(bits: impl DoubleEndedIterator<Item = bool>) -> u64 {
+    bits.rfold(0, |word, bit| word << 1 | u64::from(bit))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

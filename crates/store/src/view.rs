@@ -2,7 +2,7 @@
 
 use crate::overlap::Overlapped;
 use crate::segment::{Block, Place, Record, RecordInfo, Segment};
-use crate::{ReadError, ReadMode, RecordSet, Records, Rev};
+use crate::{ReadError, ReadMode, RecordGroup, RecordSet, Records, Rev};
 use bytes::Bytes;
 use std::array::from_fn;
 use std::sync::Arc;
@@ -192,27 +192,21 @@ impl View {
         }
     }
 
-    /// The records that are `wanted`. It is asked for all, on any of the `cores`, with the revision, whether it
-    /// is a tombstone, and the place. That is faster than [`View::scan_infos`].
+    /// The records whose bits are `wanted`. It is asked for all, on any of the `cores`. That is faster than
+    /// [`View::scan_infos`].
     ///
     /// # Errors
-    /// That of `wanted` for the oldest record.
+    /// That of `wanted` for the oldest group.
     #[inline]
     pub fn select<E: Send>(
         &self,
         cores: &dyn Cores,
-        wanted: impl Fn(Rev, bool, Place) -> Result<bool, E> + Sync,
+        wanted: impl Fn(&RecordGroup<'_>) -> Result<u64, E> + Sync,
     ) -> Result<RecordSet, E> {
         let segments = self.sealed.iter().chain(&*self.tail).zip(0..);
         let select = |(placed, segment): (&Placed, u32)| {
-            let place = |at| Place {
-                segment,
-                slot: at as u32,
-            };
-            placed
-                .segment
-                .directory()
-                .select(|rev, tombstone, at| wanted(rev, tombstone, place(at)))
+            let groups = RecordGroup::all_of(placed.segment.directory(), segment);
+            Result::from_iter(groups.map(|group| wanted(&group)))
         };
         let mut set = RecordSet::default();
         map_in_order(cores, segments, select, |words| {

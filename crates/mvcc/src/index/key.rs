@@ -25,13 +25,25 @@ impl<'a> Delta<'a> {
 
     /// Its difference from a lower key of the same base.
     #[inline]
-    pub(super) fn after(self, lower: Delta<'_>) -> Self {
+    pub(crate) fn after(self, lower: Delta<'_>) -> Self {
         if self.shared != lower.shared {
             return self;
         }
         let Delta { shared, suffix } = Delta::between(lower.suffix, self.suffix);
         let shared = self.shared + shared;
         Delta { shared, suffix }
+    }
+
+    #[inline(always)]
+    pub(crate) fn key_len(self) -> usize {
+        self.shared + self.suffix.len()
+    }
+
+    /// Orders keys of the same base, unless it is equal for both (Conner's offset-value coding).
+    #[inline(always)]
+    pub(crate) fn code(self) -> i64 {
+        let first = self.suffix.first();
+        first.map_or(i64::MIN, |byte| code(self.shared, *byte))
     }
 
     /// Turns its base into its key. Any key from the one to the other will do, since all have the shared bytes.
@@ -50,6 +62,12 @@ impl<'a> Delta<'a> {
             suffix => out.extend_from_slice(suffix),
         }
     }
+}
+
+/// See [`Delta::code`].
+#[inline(always)]
+pub(super) fn code(shared: usize, first_byte: u8) -> i64 {
+    i64::from(first_byte) - ((shared as i64) << 8)
 }
 
 impl Ord for Delta<'_> {

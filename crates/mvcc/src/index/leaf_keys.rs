@@ -9,7 +9,7 @@
 //! Invariant: a key shares as many bytes as it can, and the first shares none. So a search passes most keys by
 //! that number and one byte, and a new key changes only the one behind it.
 
-use super::key::{Delta, KeyPlace};
+use super::key::{Delta, KeyPlace, code};
 use bytes::BufMut;
 use std::cmp::Ordering;
 use tenet_base::key_head::common_len;
@@ -25,7 +25,7 @@ enum Width {
 impl Width {
     #[inline(always)]
     fn of(key: Delta<'_>) -> Width {
-        match key.shared + key.suffix.len() > usize::from(u8::MAX) {
+        match key.key_len() > usize::from(u8::MAX) {
             true => Width::Wide,
             false => Width::Narrow,
         }
@@ -278,7 +278,6 @@ impl<'a> Keys<'a> {
 /// Of two keys above a third, that one is lower which shares more with it, or else has the lower byte behind
 /// that (Conner's offset-value coding). Only where both are equal are the keys compared, from there on.
 fn search<const BYTES: usize>(rows: &[u8], suffixes: &[u8], key: &[u8]) -> (usize, Option<usize>) {
-    let code = |shared: usize, byte: u8| i64::from(byte) - ((shared as i64) << 8);
     let mut rows = read_rows::<BYTES>(rows);
     let (count, mut start, mut matched) = (rows.len(), 0, 0);
     let Some([_, mut len]) = rows.next() else {

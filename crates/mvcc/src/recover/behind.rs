@@ -65,7 +65,10 @@ impl Behind<'_> {
             return Ok((parts.key, Entry::new(rev, 0, 0, tombstone)));
         }
         let entry = Entry::new(rev, numbers.create, numbers.version, false);
-        if numbers.modified != rev.main || entry.version == 0 || !is_possible(parts.key, &entry) {
+        if numbers.modified != rev.main
+            || entry.version == 0
+            || !is_possible(parts.key.len(), &entry)
+        {
             return Err(format!(
                 "version {} of a key created at {} and modified at {}, which is impossible",
                 numbers.version, numbers.create, numbers.modified

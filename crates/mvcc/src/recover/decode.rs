@@ -1,7 +1,7 @@
 //! Decodes the chunks of an index file. Each needs only the first entry of the next, so any core can do it.
 
 use super::damaged;
-use super::entries::{EntryReader, first, is_possible};
+use super::entries::{first, is_possible, take_step};
 use super::merge::Merge;
 use super::named::{Names, Numbering};
 use super::run::Run;
@@ -12,6 +12,8 @@ use tenet_store::chunk::Chunk;
 use tenet_store::{ReadError, Rev};
 
 const UNDECODABLE: &str = "an entry cannot be decoded";
+/// Few entries of a large index take fewer bytes.
+const SHORT_ENTRY_BYTES: usize = 8;
 
 /// The state that the file shows.
 #[derive(Clone, Copy, Debug)]
@@ -108,19 +110,19 @@ fn entries(
     runs: &[Run],
 ) -> Result<Body, String> {
     let mut merge = Merge::new(runs, first(cursor.rest).map(|(key, _)| key));
-    let (mut reader, mut names) = (EntryReader::new(cursor.rest), Names::default());
-    let mut last_rev = Rev::MAX;
-    while !reader.rest.is_empty() {
-        let step = reader.read();
-        let step = step.filter(|step| is_possible(reader.key(), &step.entry));
+    let mut names = Names::with_capacity(cursor.rest.len() / SHORT_ENTRY_BYTES);
+    let (mut rest, mut last_rev) = (cursor.rest, Rev::MAX);
+    while !rest.is_empty() {
+        let step = take_step(&mut rest, merge.last_key());
+        let step = step.filter(|step| is_possible(step.key.key_len(), &step.entry));
         let step = step.ok_or(UNDECODABLE)?;
         let rev = step.entry.rev();
         if step.order.then_with(|| rev.cmp(&last_rev)).is_ge() {
             return Err(unordered(rev));
         }
         names.push(numbering, rev, step.entry.tombstone)?;
-        merge.push(reader.key(), step)?;
-        (last_rev, cursor.rest) = (rev, reader.rest);
+        merge.push(step.key, step.entry)?;
+        (last_rev, cursor.rest) = (rev, rest);
     }
     names.search(numbering)?;
     Ok(Body::Entries(merge.finish(next)?, names))

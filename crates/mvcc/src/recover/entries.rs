@@ -36,21 +36,28 @@ impl<'a> EntryReader<'a> {
     #[inline(always)]
     pub(super) fn read(&mut self) -> Option<Step<'a>> {
         let mut bytes = self.rest;
-        let (mut shared, mut suffix) = take_key(&mut bytes)?;
-        let mut before = self.key.get(shared..)?;
-        // The format allows an entry to share less than it could.
-        while !suffix.is_empty() && before.first() == suffix.first() {
-            (shared, before, suffix) = (shared + 1, &before[1..], &suffix[1..]);
-        }
-        let (key, order) = (
-            Delta { shared, suffix },
-            before.first().cmp(&suffix.first()),
-        );
-        let entry = take_entry(&mut bytes)?;
-        key.apply(&mut self.key);
+        let step = take_step(&mut bytes, &self.key)?;
         self.rest = bytes;
-        Some(Step { entry, key, order })
+        step.key.apply(&mut self.key);
+        Some(step)
     }
+}
+
+/// Decodes the entry that follows one of `last_key`.
+#[inline(always)]
+pub(super) fn take_step<'a>(bytes: &mut &'a [u8], last_key: &[u8]) -> Option<Step<'a>> {
+    let (mut shared, mut suffix) = take_key(bytes)?;
+    let mut before = last_key.get(shared..)?;
+    // The format allows an entry to share less than it could.
+    while !suffix.is_empty() && before.first() == suffix.first() {
+        std::hint::cold_path();
+        (shared, before, suffix) = (shared + 1, &before[1..], &suffix[1..]);
+    }
+    Some(Step {
+        key: Delta { shared, suffix },
+        order: before.first().cmp(&suffix.first()),
+        entry: take_entry(bytes)?,
+    })
 }
 
 /// The entry at the beginning of `bytes`, if there is one whose key shares no bytes.
@@ -83,15 +90,15 @@ fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
 
 /// Whether some history has such an entry.
 #[inline(always)]
-pub(super) fn is_possible(key: &[u8], entry: &Entry) -> bool {
+pub(super) fn is_possible(key_len: usize, entry: &Entry) -> bool {
     let is_put = (2..=entry.main).contains(&entry.create) && entry.version > 0;
-    is_put || (entry.main > 1 && (entry.tombstone || is_mark(key, entry)))
+    is_put || (entry.main > 1 && (entry.tombstone || is_mark(key_len, entry)))
 }
 
 /// Whether it is the marker that a restore with a raised revision leaves.
 #[inline(always)]
-pub(super) fn is_mark(key: &[u8], entry: &Entry) -> bool {
-    key.is_empty() && *entry == Entry::new(entry.rev(), 0, 0, false)
+pub(super) fn is_mark(key_len: usize, entry: &Entry) -> bool {
+    key_len == 0 && *entry == Entry::new(entry.rev(), 0, 0, false)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! compared with the records in one pass at the end.
 
 use tenet_base::cores::Cores;
-use tenet_store::{Place, RecordSet, Rev, View};
+use tenet_store::{Place, RecordGroup, RecordSet, Rev, View};
 
 /// Revisions that can be marked, for each record of the store. So marks take at most two bytes for it.
 const REVISIONS_PER_RECORD: u64 = 8;
@@ -56,6 +56,13 @@ pub(super) struct Names {
 }
 
 impl Names {
+    pub(super) fn with_capacity(entries: usize) -> Names {
+        Names {
+            marked: Vec::with_capacity(entries),
+            ..Names::default()
+        }
+    }
+
     /// Adds what an entry names.
     #[inline]
     pub(super) fn push(
@@ -106,6 +113,12 @@ impl Marks {
         self.0[number as usize / 64] >> (number % 64) & 1 != 0
     }
 
+    /// Whether any is set in the words of these numbers and of those between them.
+    fn has_any_near(&self, low: u32, high: u32) -> bool {
+        let words = &self.0[low as usize / 64..=high as usize / 64];
+        words.iter().any(|word| *word != 0)
+    }
+
     /// Sets marks, up to the first that was set before. The loop is short, so that its cache misses overlap.
     fn set(&mut self, numbers: &[u32]) -> Result<(), u32> {
         let words = &mut self.0[..];
@@ -120,13 +133,43 @@ impl Marks {
     }
 }
 
+/// Some records of the index: by their mark, or else by their place.
+struct Records {
+    marked: Marks,
+    found: RecordSet,
+}
+
+impl Records {
+    fn new(numbering: Numbering<'_>) -> Records {
+        Records {
+            marked: Marks::new(numbering.marks),
+            found: RecordSet::default(),
+        }
+    }
+
+    /// The bits of those that are in a group.
+    fn among(&self, group: &RecordGroup<'_>, numbering: Numbering<'_>) -> u64 {
+        if let [Some(high), Some(low)] = group.bounds().map(|rev| numbering.number_of(rev)) {
+            // Most groups have no tombstones.
+            let has_any = self.marked.has_any_near(low, high);
+            let is_marked =
+                |main| has_any && self.marked.contains((numbering.newest - main) as u32);
+            if let Some(bits) = group.bits_by_main(is_marked) {
+                return bits;
+            }
+        }
+        group.bits(|rev, place| match numbering.number_of(rev) {
+            Some(number) => self.marked.contains(number),
+            None => self.found.contains(place),
+        })
+    }
+}
+
 /// The records that an index names.
 pub(super) struct Named<'a> {
     numbering: Numbering<'a>,
-    marked: Marks,
-    marked_tombstones: Marks,
-    found: RecordSet,
-    found_tombstones: RecordSet,
+    all: Records,
+    tombstones: Records,
     entries: u64,
 }
 
@@ -134,10 +177,8 @@ impl<'a> Named<'a> {
     pub(super) fn new(numbering: Numbering<'a>) -> Self {
         Named {
             numbering,
-            marked: Marks::new(numbering.marks),
-            marked_tombstones: Marks::new(numbering.marks),
-            found: RecordSet::default(),
-            found_tombstones: RecordSet::default(),
+            all: Records::new(numbering),
+            tombstones: Records::new(numbering),
             entries: 0,
         }
     }
@@ -149,15 +190,15 @@ impl<'a> Named<'a> {
 
     /// Adds what some entries name. No record may be named twice.
     pub(super) fn add(&mut self, names: &Names) -> Result<(), String> {
-        let set = self.marked.set(&names.marked);
-        let set = set.and_then(|()| self.marked_tombstones.set(&names.marked_tombstones));
+        let set = self.all.marked.set(&names.marked);
+        let set = set.and_then(|()| self.tombstones.marked.set(&names.marked_tombstones));
         set.map_err(|number| mismatch(self.numbering.rev_of(number)))?;
         for (at, &place) in names.places.iter().enumerate() {
-            if !self.found.insert(place) {
+            if !self.all.found.insert(place) {
                 return Err(mismatch(names.searched[at]));
             }
             if names.as_tombstones[at] {
-                self.found_tombstones.insert(place);
+                self.tombstones.found.insert(place);
             }
         }
         self.entries += (names.marked.len() + names.searched.len()) as u64;
@@ -167,39 +208,37 @@ impl<'a> Named<'a> {
     /// Compares all that was added with the records, of which so many are `behind` the index.
     pub(super) fn check(&mut self, behind: u64, cores: &dyn Cores) -> Result<(), String> {
         let numbering = self.numbering;
-        let found = numbering.view.select(cores, |rev, tombstone, place| {
-            if rev.main > numbering.newest {
-                return Ok(true);
-            }
-            let [is_named, as_tombstone] = match numbering.number_of(rev) {
-                Some(at) => [
-                    self.marked.contains(at),
-                    self.marked_tombstones.contains(at),
-                ],
-                None => [
-                    self.found.contains(place),
-                    self.found_tombstones.contains(place),
-                ],
-            };
-            match as_tombstone != tombstone && is_named {
-                true => Err(rev),
-                false => Ok(is_named),
-            }
-        });
-        self.found = found.map_err(mismatch)?;
+        let found = numbering.view.select(cores, |group| self.live_among(group));
+        self.all.found = found.map_err(mismatch)?;
         // No two entries name the same record, so the count tells whether each has one.
-        if self.found.len() as u64 == self.entries + behind {
+        if self.all.found.len() as u64 == self.entries + behind {
             return Ok(());
         }
-        let marked = (0..numbering.marks).filter(|number| self.marked.contains(*number));
+        let marked = (0..numbering.marks).filter(|number| self.all.marked.contains(*number));
         let mut revs = marked.map(|number| numbering.rev_of(number));
         let left = revs.find(|rev| numbering.view.info(*rev).is_none());
         Err(lacking(left.expect("entries without a mark were searched")))
     }
 
+    /// The bits of the records that are named, or newer than the index. The error is the oldest one that is
+    /// named as a tombstone but is none, or the reverse.
+    fn live_among(&self, group: &RecordGroup<'_>) -> Result<u64, Rev> {
+        let numbering = self.numbering;
+        let named = self.all.among(group, numbering);
+        let wrong = named & (group.tombstones() ^ self.tombstones.among(group, numbering));
+        if wrong != 0 {
+            return Err(group.rev(wrong.trailing_zeros()));
+        }
+        let is_newer = |rev: Rev| rev.main > numbering.newest;
+        Ok(match group.bounds().into_iter().any(is_newer) {
+            true => named | group.bits(|rev, _| is_newer(rev)),
+            false => named,
+        })
+    }
+
     /// The records, and all that are newer than the index, after [`Named::check`].
     pub(super) fn into_records(self) -> RecordSet {
-        self.found
+        self.all.found
     }
 }
 
@@ -225,11 +264,17 @@ mod tests {
         let mut rng = SplitMix64::new(1);
         let mut verdicts = std::collections::BTreeSet::new();
         for _ in 0..3_000 {
-            let all = (2..24).flat_map(|main| [Rev::new(main, 0), Rev::new(main, 1)]);
-            let all = Vec::from_iter(all.map(|rev| (rev, rng.below(4) == 0)));
-            let records = Vec::from_iter(all.iter().copied().filter(|_| rng.below(2) == 0));
+            let mut pick = |all: [u64; 3]| all[rng.below(3) as usize];
+            let (newest, subs) = (pick([23, 65, 200]) as i64, pick([1, 1, 2]) as u32);
+            let (per_tombstone, per_record) = (pick([4, 4, 200]), pick([1, 2, 2]));
+            let all = (2..=newest).flat_map(|main| (0..subs).map(move |sub| Rev::new(main, sub)));
+            let all = Vec::from_iter(all.map(|rev| (rev, rng.below(per_tombstone) == 0)));
+            let records =
+                Vec::from_iter(all.iter().copied().filter(|_| rng.below(per_record) == 0));
+            let later = (1..=rng.below(70) as i64).map(|nth| (Rev::new(newest + nth, 0), nth == 2));
+            let later = Vec::from_iter(later);
             let mut store = Store::default();
-            for &(rev, tombstone) in &records {
+            for &(rev, tombstone) in records.iter().chain(&later) {
                 store.append(rev, tombstone, |out| out.push(1));
             }
             let mut entries = Vec::from_iter(records.iter().copied().filter(|_| rng.below(2) == 0));
@@ -245,7 +290,7 @@ mod tests {
             entries.push(last);
 
             let view = store.view();
-            let numbering = Numbering::new(&view, 23, rng.below(4));
+            let numbering = Numbering::new(&view, newest, rng.below(newest as u64 / 5));
             let mut named = Named::new(numbering);
             let is_marked = numbering.number_of(rev).is_some();
             let added = entries.chunks(3).try_for_each(|chunk| {
@@ -256,8 +301,10 @@ mod tests {
                 names.search(numbering)?;
                 named.add(&names)
             });
-            assert_eq!(added.and_then(|()| named.check(0, &OneCore)), expected);
+            let checked = added.and_then(|()| named.check(later.len() as u64, &OneCore));
+            assert_eq!(checked, expected);
             if expected.is_ok() {
+                entries.extend(later);
                 let found = named.into_records();
                 let has = |(rev, _): &(Rev, bool)| found.contains(view.info(*rev).unwrap().place);
                 assert!(entries.iter().all(has) && found.len() == entries.len());

@@ -198,14 +198,14 @@ impl<'a> Merged<'a> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use tenet_base::Rng as _;
     use tenet_base::world::SplitMix64;
     use tenet_store::Rev;
 
     /// Keys that are empty, end with zeros, are prefixes of each other, or differ only in a late digit.
-    fn key(rng: &mut SplitMix64) -> Vec<u8> {
+    pub(crate) fn key(rng: &mut SplitMix64) -> Vec<u8> {
         let mut key = vec![0; [0, 0, 5, 12, 40][rng.below(5) as usize]];
         key.extend((0..rng.below(5)).map(|_| [0, 0, 8, 255][rng.below(4) as usize]));
         key
