@@ -16,9 +16,6 @@ use tenet_base::disk::DiskView;
 use tenet_base::limits::{PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
 use tenet_store::{FileKind, parse_name};
 
-/// Linux shortens longer advice to the read-ahead of the disk, which is this by default.
-const ADVICE_BYTES: u64 = 128 * 1024;
-
 impl Node {
     /// Starts to load up to `bytes_max` of the newest files of the store into the page cache. Needs a
     /// Tokio runtime.
@@ -67,9 +64,7 @@ fn steps(disk: &impl DiskView, bytes_max: u64) -> impl Iterator<Item = u64> {
         starts.map_while(move |start| {
             let end = len.min(start + PRELOAD_STEP_BYTES);
             // Advice copies nothing, so a file that is cached already costs little.
-            for from in (start..end).step_by(ADVICE_BYTES as usize) {
-                disk.read_ahead(&path, from, ADVICE_BYTES.min(end - from));
-            }
+            disk.read_ahead(&path, start, end - start);
             // This waits for the disk, so that the log is never behind more than a step.
             disk.read_at(&path, end - 1, 1).ok().map(|_| end - start)
         })

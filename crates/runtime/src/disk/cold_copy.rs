@@ -73,12 +73,17 @@ impl Counts {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::disk::{RealDisk, Roots};
     use rustix::fs::{Advice, fadvise};
     use std::sync::Arc;
     use tenet_base::disk::DiskView as _;
+
+    /// Zero on a system that does not count them.
+    pub(crate) fn fetched_bytes() -> usize {
+        Counts::of_thread().map_or(0, |counts| counts.fetched_bytes as usize)
+    }
 
     #[test]
     fn a_copy_stays_in_the_page_cache_if_its_source_was_there() {
@@ -88,7 +93,6 @@ mod tests {
         let (data_dir, wal_dir) = (dir.path().to_owned(), None);
         let mut disk = RealDisk::new(Roots { data_dir, wal_dir }, Arc::default(), true);
         let path = |number: u8| FilePath::new(&format!("{number:016x}.segment"));
-        let fetched_bytes = || Counts::of_thread().map_or(0, |now| now.fetched_bytes as usize);
         std::fs::write(dir.path().join(path(0).as_str()), vec![1; BYTES]).unwrap();
         let mut was_fetched = Vec::new();
         for number in 0..4 {

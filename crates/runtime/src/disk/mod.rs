@@ -378,6 +378,7 @@ fn parent(path: &Path) -> &Path {
 
 #[cfg(test)]
 mod tests {
+    use super::cold_copy::tests::fetched_bytes;
     use super::*;
     use bytes::Bytes;
     use tenet_base::limits::WAL_SEGMENT_BYTES;
@@ -518,6 +519,22 @@ mod tests {
             assert!(found == expected, "{len} bytes from {offset}");
         }
         assert!(disk.read_medium(&FilePath::new("none"), 0, 1).is_err());
+    }
+
+    #[test]
+    fn an_announcement_longer_than_a_request_of_the_disk_is_read() {
+        const BYTES: usize = 48 << 20;
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("index"), vec![1; BYTES]).unwrap();
+        let file = File::open(dir.path().join("index")).unwrap();
+        file.sync_data().unwrap();
+        fadvise(file, 0, None, Advice::DontNeed).unwrap();
+
+        let (disk, path) = (disk(dir.path()), FilePath::new("index"));
+        disk.read_ahead(&path, 0, u64::MAX);
+        let before = fetched_bytes();
+        assert_eq!(disk.read_at(&path, 0, BYTES).unwrap().len(), BYTES);
+        assert!(fetched_bytes() - before < BYTES / 2);
     }
 
     /// On the file system of temporary files, and on one that lacks `DONT_CACHE`.

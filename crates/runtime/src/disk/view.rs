@@ -18,6 +18,8 @@ use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
 
 /// `RWF_DONTCACHE` of Linux 6.14.
 const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
+/// Linux shortens longer advice to the largest request or read-ahead of the disk, by default at least this.
+const ADVICE_BYTES: u64 = 128 * 1024;
 
 impl DiskView for RealDisk {
     fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
@@ -63,11 +65,17 @@ impl DiskView for RealDisk {
     }
 
     fn read_ahead(&self, path: &FilePath, offset: u64, len: u64) {
-        // The read itself reports errors. Without a length the advice would be for the whole file.
-        if let (Ok(file), len @ Some(_)) =
-            (File::open(self.roots.locate(path)), NonZeroU64::new(len))
-        {
-            let _ = fadvise(file, offset, len, Advice::WillNeed);
+        // The read itself reports errors.
+        let Ok(file) = File::open(self.roots.locate(path)) else {
+            return;
+        };
+        let file_len = file.metadata().map_or(0, |metadata| metadata.len());
+        let end = file_len.min(offset.saturating_add(len));
+        for from in (offset..end).step_by(ADVICE_BYTES as usize) {
+            // The first asks for all, so that a disk that takes large requests gets them.
+            let most = if from == offset { len } else { ADVICE_BYTES };
+            let len = NonZeroU64::new(most.min(end - from));
+            let _ = fadvise(&file, from, len, Advice::WillNeed);
         }
     }
 
