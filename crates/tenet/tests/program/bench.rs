@@ -2,13 +2,17 @@
 
 use super::{binary, send, start_etcd};
 use serde_json::Value;
-use std::process::Command;
+use std::process::{Command, Output};
 
-fn bench(address: &str, line: &str) -> Value {
+fn run(address: &str, line: &str) -> Output {
     let mut command = Command::new(binary());
     command.arg("bench").args(line.split(' ')).env_clear();
     command.args(["--json", "--quiet", "--endpoints", address]);
-    let output = command.output().expect("the binary");
+    command.output().expect("the binary")
+}
+
+fn bench(address: &str, line: &str) -> Value {
+    let output = run(address, line);
     assert!(output.status.success(), "{line}: {output:?}");
     serde_json::from_slice(&output.stdout).expect("a report")
 }
@@ -39,4 +43,16 @@ fn every_event_of_every_watcher_is_counted() {
         let report = bench(&address, &format!("{line} {flags}"));
         assert_eq!(report["answers"], events, "{flags}: {report}");
     }
+}
+
+/// The load generator has no timer for it, so only the server can end a call.
+#[test]
+fn the_timeout_reaches_the_server() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (_child, address, _) = start_etcd(&dir, |_| ());
+    let put = "put --total 2000 --clients 500 --warm-up 0s --timeout";
+    assert_eq!(bench(&address, &format!("{put} 1m"))["answers"], 2_000);
+    let report = run(&address, &format!("{put} 1us")).stdout;
+    let report = String::from_utf8_lossy(&report);
+    assert!(report.contains("code 4"), "{report}");
 }
