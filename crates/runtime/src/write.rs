@@ -4,7 +4,6 @@
 //! captured by a block, since an `async fn` would store it twice.
 
 use crate::node::Node;
-use crate::waiter::TaskWaiter;
 use bytes::Bytes;
 use tenet_base::counters::Counter;
 use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};
@@ -188,9 +187,7 @@ impl Node {
             "message exceeded backend quota; raising alarm"
         );
         if let Ok(prepared) = frontend.prepare(Write::Alarm(alarm), &AuthInfo::Member) {
-            let waiter = TaskWaiter::new().0;
-            self.mailboxes()
-                .request(Input::Propose(Proposal { prepared, waiter }));
+            drop(self.send(|waiter| Input::Propose(Proposal { prepared, waiter })));
         }
     }
 }

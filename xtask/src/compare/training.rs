@@ -146,7 +146,7 @@ fn serve_aged(bench: &Bench, server: &Server) -> Result<(), Failure> {
     for call in ["range", "range --limit 100", "txn --val-size 500"] {
         for_a_second(bench, members, &format!("{call} {}", CLIENTS[1]))?;
     }
-    store::compact(server, bench).map(drop)
+    store::compact(server, bench)
 }
 
 /// `call` begins with the command, and its flags replace those of [`KEYS`].

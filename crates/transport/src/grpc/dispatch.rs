@@ -183,6 +183,7 @@ mod tests {
     #[test]
     fn calls_stay_small() {
         // Each call is moved to the heap once, and a thousand may wait on one connection.
+        // With the 72 bytes of its task, it fills the allocator's size class of 1,536.
         let bytes = future_bytes(serve::<Fake>);
         assert!(bytes <= 1_464, "a call takes {bytes} bytes");
     }
