@@ -245,13 +245,9 @@ pub(crate) static FLOOR_VALUE_SIZE: Flag = Flag::new(
     "Size in bytes of the value that a range returns.",
 );
 
-pub(crate) const SERVER: Group = Group {
-    title: "Server",
-    flags: &[&ENDPOINTS, &USER, &TIMEOUT],
-};
 pub(crate) const REPORT: Group = Group {
     title: "Report",
-    flags: &[&JSON, &QUIET, &SERVER_PID],
+    flags: &[&ENDPOINTS, &USER, &TIMEOUT, &JSON, &QUIET, &SERVER_PID],
 };
 pub(crate) const KEY_FLAGS: Group = Group {
     title: "Keys",

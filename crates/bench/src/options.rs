@@ -14,8 +14,8 @@ use crate::flags::{
     FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_FORM, KEY_SIZE,
     KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART,
     PINNED, PREFIX, PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE,
-    RANGE_LIMIT, RATE, REPORT, SEED, SERVER, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET,
-    THREADS, TIMEOUT, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
+    TIMEOUT, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::key_form::KeyForm;
@@ -36,7 +36,7 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "put",
         about: "write keys",
-        groups: &[PUT, PUT_OVER_GRPC, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[PUT, PUT_OVER_GRPC, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Put {
                 space: space(settings, order(settings)),
@@ -51,7 +51,7 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "txn",
         about: "compare a key's revision, and write it or else read it, as Kubernetes does",
-        groups: &[TXN, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[TXN, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Txn {
                 space: space(settings, order(settings)),
@@ -63,7 +63,7 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "delete",
         about: "delete the keys that `put` writes with the same flags",
-        groups: &[DELETE, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[DELETE, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let space = space(settings, order(settings));
             load(settings, Call::Delete { space })?
@@ -74,7 +74,7 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "range",
         about: "read keys",
-        groups: &[RANGE, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[RANGE, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Range {
                 space: space(settings, order(settings)),
@@ -87,7 +87,7 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "queue",
         about: "find one key among all with the prefix, as queues and locks do",
-        groups: &[QUEUE, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[QUEUE, LOAD, KEY_FLAGS, REPORT],
         build: |settings| {
             let call = Call::Queue {
                 space: space(settings, Order::Sequential),
@@ -99,25 +99,25 @@ static PROGRAMS: [Program; 10] = [
     Program {
         name: "login",
         about: "log in again and again",
-        groups: &[LOGIN, LOAD, SERVER, REPORT],
+        groups: &[LOGIN, LOAD, REPORT],
         build: |settings| login(settings).map(Command::Load),
     },
     Program {
         name: "pages",
         about: "list all keys page by page, as Kubernetes does",
-        groups: &[PAGES, KEY_FLAGS, SERVER, REPORT],
+        groups: &[PAGES, KEY_FLAGS, REPORT],
         build: |settings| pages(settings).map(Command::Pages),
     },
     Program {
         name: "watch",
         about: "watch keys while they are put, or from the first revision",
-        groups: &[WATCH, PUT, LOAD, KEY_FLAGS, SERVER, REPORT],
+        groups: &[WATCH, PUT, LOAD, KEY_FLAGS, REPORT],
         build: |settings| watching(settings).map(Command::Watch),
     },
     Program {
         name: "lease",
         about: "grant, renew, hold or revoke leases, or let many expire at once",
-        groups: &[LEASE, SERVER, REPORT],
+        groups: &[LEASE, REPORT],
         build: |settings| leases(settings).map(Command::Leases),
     },
     Program {
