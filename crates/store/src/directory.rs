@@ -73,7 +73,6 @@ fn push_unusual(list: &mut Vec<u32>, at: usize, number: u32, usual: impl Fn(usiz
 fn set_unusual(list: &mut Vec<u32>, rest: Range<usize>, number: u32, usual: impl Fn(usize) -> u32) {
     if number != usual(rest.start) {
         if list.is_empty() {
-            std::hint::cold_path();
             *list = (0..rest.end).map(usual).collect();
         }
         list[rest.start] = number;

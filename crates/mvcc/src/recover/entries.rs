@@ -50,7 +50,6 @@ pub(super) fn take_step<'a>(bytes: &mut &'a [u8], last_key: &[u8]) -> Option<Ste
     let mut before = last_key.get(shared..)?;
     // The format allows an entry to share less than it could.
     while !suffix.is_empty() && before.first() == suffix.first() {
-        std::hint::cold_path();
         (shared, before, suffix) = (shared + 1, &before[1..], &suffix[1..]);
     }
     Some(Step {

@@ -38,7 +38,6 @@ impl<'a> Merge<'a> {
     #[inline(always)]
     pub(super) fn push(&mut self, mut key: Delta<'_>, entry: Entry) -> Result<(), String> {
         if key.code() >= self.newer_code {
-            std::hint::cold_path();
             key = self.add_newer(key, entry)?;
         }
         self.builder.push_delta(key, entry);
