@@ -60,6 +60,9 @@ pub const SNAPSHOT_CATCHUP_ENTRIES: u64 = 5_000;
 
 /// Part of the request timeout that does not depend on the election timeout.
 pub const REQUEST_TIMEOUT_BASE_MS: u64 = 5_000;
+/// A call that is canceled at most so long before its deadline counts as timed out: its request may
+/// have taken that much longer to arrive than its reset.
+pub const DEADLINE_MARGIN_MS: u64 = 50;
 /// How long writes that were forwarded to a failed leader are still awaited once an entry of the next is applied.
 /// One that has only stepped down passes them on.
 pub const STRANDED_PROPOSAL_MS: u64 = 300;

@@ -17,9 +17,11 @@ use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 use tenet_api::{
     Backend, Call, Caller, Front, Kind, LeaderLoss, Method, Origin, Record, Rpc, Status, Steps,
 };
+use tenet_base::limits::DEADLINE_MARGIN_MS;
 use tenet_http2::{RequestBody, Responder};
 use tenet_proto::Code;
 use tokio::time::{Instant, sleep_until};
@@ -253,8 +255,20 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
 
     /// Ends the call.
     pub(super) fn finish(&mut self, status: &Status) {
-        self.record.handled(status.code);
+        self.record.handled(match status.code {
+            Code::Canceled if self.has_timed_out() => Code::DeadlineExceeded,
+            code => code,
+        });
         self.outbound.finish(status);
+    }
+
+    /// Whether the deadline is why a call was canceled. A client resets its stream then, mostly
+    /// before the timer here expires, and alerts about failed requests ignore canceled calls.
+    fn has_timed_out(&self) -> bool {
+        let soon = Instant::now() + Duration::from_millis(DEADLINE_MARGIN_MS);
+        // For other streams, a deadline is an ordinary way to end.
+        let ends_by_itself = self.is_unary() || self.call.method == Method::KvRangeStream;
+        ends_by_itself && self.call.deadline.is_some_and(|deadline| deadline <= soon)
     }
 
     /// Ends a call whose request could not be read. A unary call is not counted in that case.
