@@ -20,6 +20,13 @@ impl Commits {
         Index(self.places.len() as u64)
     }
 
+    /// The term in which an entry was committed.
+    #[must_use]
+    pub fn term_of(&self, index: Index) -> Option<Term> {
+        let (_, term) = self.places.get(index.get().checked_sub(1)? as usize)?;
+        Some(*term)
+    }
+
     /// The entries after `base` that were committed in terms before `term`.
     pub(super) fn before(&self, term: Term, base: Index) -> impl Iterator<Item = (Index, Chain)> {
         let positions = (base.get() + 1..).map(Index);

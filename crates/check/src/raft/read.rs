@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tenet_base::{Index, MemberId, Term};
 
-use super::{Property, Verdict, by, require};
+use super::{Property, Verdict, Voters, by, require};
 
 /// Pending reads, with the commit index at their start.
 #[derive(Debug, Default)]
@@ -52,6 +52,40 @@ impl Reads {
         })
     }
 
+    /// Checks a read that a leader confirms without a lease. `has_heard` tells whether it has a
+    /// message that a member sent after the read started.
+    ///
+    /// # Errors
+    /// If these members and the leader are no quorum.
+    pub fn by_quorum(
+        leader: MemberId,
+        voters: &Voters,
+        has_heard: impl Fn(MemberId) -> bool,
+    ) -> Verdict {
+        for half in [&voters.incoming, &voters.outgoing] {
+            let agrees = |id: &&MemberId| **id == leader || has_heard(**id);
+            let count = half.iter().filter(agrees).count();
+            let is_quorum = half.is_empty() || count > half.len() / 2;
+            require(is_quorum, Property::ReadLinearizability, || {
+                format!("{} confirms a read with {count} of {half:?}", by(leader))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Checks a read that a member in `term` serves at an index that was committed in `commit_term`.
+    ///
+    /// # Errors
+    /// If that is an earlier term. Its leader may have counted this member for the quorum.
+    pub fn in_term(id: MemberId, term: Term, commit_term: Term) -> Verdict {
+        require(commit_term >= term, Property::ReadLinearizability, || {
+            format!(
+                "{} may serve a read in term {term} at a commit of term {commit_term}",
+                by(id)
+            )
+        })
+    }
+
     /// The number of checked results.
     #[must_use]
     pub fn answered(&self) -> u64 {
@@ -71,6 +105,26 @@ mod tests {
         let verdict = reads.ends(MemberId(1), 1, Index(4));
         assert_eq!(verdict.unwrap_err().property, Property::ReadLinearizability);
         assert_eq!(reads.answered(), 2);
+    }
+
+    #[test]
+    fn a_read_needs_a_majority_of_both_halves() {
+        let voters = Voters {
+            incoming: [1, 2, 3].map(MemberId).into(),
+            outgoing: [3, 4].map(MemberId).into(),
+        };
+        let suffice = |leader, heard: &[u64]| {
+            Reads::by_quorum(MemberId(leader), &voters, |id| heard.contains(&id.get())).is_ok()
+        };
+        assert!(suffice(1, &[3, 4]));
+        assert!(!suffice(1, &[2, 3]) && !suffice(5, &[3, 4]));
+    }
+
+    #[test]
+    fn a_read_at_a_commit_of_an_earlier_term_is_reported() {
+        assert_eq!(Reads::in_term(MemberId(1), Term(2), Term(2)), Ok(()));
+        let verdict = Reads::in_term(MemberId(1), Term(3), Term(2));
+        assert_eq!(verdict.unwrap_err().property, Property::ReadLinearizability);
     }
 
     #[test]

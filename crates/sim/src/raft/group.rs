@@ -46,6 +46,11 @@ pub struct Turn {
     pub reads: Vec<(u64, Index)>,
 }
 
+/// The number of the read with this context.
+pub(super) fn read_number(context: &[u8]) -> u64 {
+    u64::from_le_bytes(context.try_into().expect("eight bytes"))
+}
+
 impl Group {
     /// Creates a group of new members.
     #[must_use]
@@ -105,20 +110,22 @@ impl Group {
     }
 
     fn read_ends(&mut self, at: usize, read: &ReadState) -> (u64, Index) {
-        let number = read.context.as_ref().try_into().expect("eight bytes");
-        let number = u64::from_le_bytes(number);
+        let number = read_number(&read.context);
         let member = &self.members[at];
         let raft = member.raft.as_ref().expect("it has just answered");
-        let alone = raft.tracker().configuration.is_sole_voter(member.id);
+        let (id, term) = (member.id, raft.term());
+        let alone = raft.tracker().configuration.is_sole_voter(id);
         let leased = member.read_only == ReadOnly::LeaseBased && !alone;
         if leased && raft.role() == Role::Leader && member.asking == Some(number) {
             let latest = self.checkers.elections.latest_term();
-            let verdict = Reads::by_lease(member.id, raft.term(), latest);
+            let verdict = Reads::by_lease(id, term, latest);
             self.record(verdict);
         }
-        let id = self.members[at].id;
         let verdict = self.checkers.reads.ends(id, number, read.index);
         self.record(verdict);
+        if let Some(commit_term) = self.checkers.commits.term_of(read.index) {
+            self.record(Reads::in_term(id, term, commit_term));
+        }
         (number, read.index)
     }
 
@@ -153,12 +160,6 @@ impl Group {
         }
         let Some((last, _)) = news.last() else { return };
         let member = &self.members[at];
-        let raft = member.raft.as_ref().expect("a leader runs");
-        let halves = &raft.tracker().configuration.voters;
-        let voters = Voters {
-            incoming: halves.incoming.ids().to_vec(),
-            outgoing: halves.outgoing.ids().to_vec(),
-        };
         let Some(entry_term) = member.log.term(*last) else {
             return;
         };
@@ -170,10 +171,21 @@ impl Group {
                 in_snapshot: *last <= disk.base.0,
             }
         };
-        let verdict = voters
+        let verdict = self
+            .voters_of(at)
             .hold(member.id, *last, entry_term, disk)
             .and_then(|()| counted(member.id, term, *last, entry_term));
         self.record(verdict);
+    }
+
+    /// The configuration of a leader.
+    pub(super) fn voters_of(&self, at: usize) -> Voters {
+        let raft = self.members[at].raft.as_ref().expect("a leader runs");
+        let halves = &raft.tracker().configuration.voters;
+        Voters {
+            incoming: halves.incoming.ids().to_vec(),
+            outgoing: halves.outgoing.ids().to_vec(),
+        }
     }
 
     /// Handles a message that a core has rejected. Rejected proposals, and messages from removed
@@ -190,7 +202,7 @@ impl Group {
     }
 
     /// Keeps the first violation.
-    fn record(&mut self, verdict: Verdict) {
+    pub(super) fn record(&mut self, verdict: Verdict) {
         if let (Err(violation), None) = (verdict, &self.broken) {
             self.broken = Some(violation);
         }

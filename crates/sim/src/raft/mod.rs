@@ -16,6 +16,7 @@ mod faults;
 mod group;
 mod member;
 mod network;
+mod reads;
 mod recovery;
 mod settings;
 mod trace;
@@ -24,7 +25,7 @@ use bytes::Bytes;
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, MemberId, Rng};
 use tenet_check::raft::{Verdict, Violation};
-use tenet_raft::{Config, MemoryLog, Raft, Role};
+use tenet_raft::{Config, MemoryLog, Raft};
 
 pub use disk::{Disk, Machine, Writing};
 pub use events::{EventKind, SimEvent};
@@ -36,6 +37,7 @@ pub use settings::{Sabotage, Settings};
 pub use trace::Trace;
 
 use network::Network;
+use reads::Contacts;
 use settings::Rare;
 
 /// Most members of a cluster.
@@ -57,7 +59,7 @@ pub struct World {
     trace: Trace,
     /// The events since the last call of [`World::events`], if they are recorded.
     events: Option<Vec<SimEvent>>,
-    reads: u64,
+    contacts: Contacts,
     proposals: u64,
     steps: u64,
     /// During recovery: whether a leader has accepted a proposal.
@@ -75,7 +77,7 @@ impl World {
             counts: Counts::default(),
             trace: Trace::default(),
             events: None,
-            reads: 0,
+            contacts: Contacts::default(),
             proposals: 0,
             steps: 0,
             accepted: false,
@@ -331,6 +333,7 @@ impl World {
             if turn.takes_snapshot {
                 self.count(Fault::Snapshot);
             }
+            self.check_read_quorums(at, &turn);
             self.send(turn.messages);
         }
         self.group.look_at(at);
@@ -364,33 +367,6 @@ impl World {
         });
     }
 
-    /// Starts a read where it is most likely to fail: at a former leader that does not know of its
-    /// successor, at a leader, or at any member.
-    fn read(&mut self, mut at: usize) {
-        let latest = self.group.latest_term();
-        let leads = |member: &Member| {
-            let raft = member.raft.as_ref();
-            raft.filter(|raft| raft.role() == Role::Leader)
-                .map(Raft::term)
-        };
-        match self.rng.below(3) {
-            0 => {}
-            1 => at = self.any_that(|m| leads(m).is_some()).unwrap_or(at),
-            _ => {
-                let past = |m: &Member| leads(m).is_some_and(|term| term < latest);
-                at = self.any_that(past).unwrap_or(at);
-            }
-        }
-        self.reads += 1;
-        let read = self.reads;
-        self.group.read_begins(read);
-        self.group.members[at].asking = Some(read);
-        self.with(at, EventKind::Asked, |raft| {
-            raft.read_index(Bytes::copy_from_slice(&read.to_le_bytes()));
-        });
-        self.group.members[at].asking = None;
-    }
-
     fn deliver_any(&mut self) {
         let (envelope, late) = match self.network.take_any(&mut self.rng) {
             Some(taken) => taken,
@@ -417,6 +393,7 @@ impl World {
             return self.lose(envelope.message);
         }
         self.trace.message("deliver", &envelope.message);
+        self.contacts.arrives(&envelope);
         self.snapshot_sent(&envelope.message, true);
         let watched = self.events.as_ref().map(|_| envelope.clone());
         let raft = self.group.members[to].raft.as_mut();

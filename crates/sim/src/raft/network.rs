@@ -90,6 +90,11 @@ impl Network {
         self.in_flight.iter().chain(late)
     }
 
+    /// The number of the latest envelope.
+    pub(super) fn last_number(&self) -> u64 {
+        self.count
+    }
+
     fn envelope(&mut self, message: Message) -> Envelope {
         self.count += 1;
         Envelope {
