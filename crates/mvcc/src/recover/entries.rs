@@ -4,13 +4,6 @@ use crate::index::{Delta, Entry};
 use std::cmp::Ordering;
 use tenet_store::{Rev, varint};
 
-/// A position among encoded entries. It must begin at one whose key shares no bytes.
-pub(super) struct EntryReader<'a> {
-    /// The bytes that are not read yet.
-    pub(super) rest: &'a [u8],
-    key: Vec<u8>,
-}
-
 /// An entry, and how its key relates to the one before.
 #[derive(Clone, Copy)]
 pub(super) struct Step<'a> {
@@ -18,29 +11,6 @@ pub(super) struct Step<'a> {
     pub(super) key: Delta<'a>,
     /// The order of the key before to this one.
     pub(super) order: Ordering,
-}
-
-impl<'a> EntryReader<'a> {
-    pub(super) fn new(rest: &'a [u8]) -> Self {
-        let key = Vec::new();
-        EntryReader { rest, key }
-    }
-
-    /// The key of the entry that was read last.
-    #[inline(always)]
-    pub(super) fn key(&self) -> &[u8] {
-        &self.key
-    }
-
-    /// `None` at the end, or if the bytes are no entry.
-    #[inline(always)]
-    pub(super) fn read(&mut self) -> Option<Step<'a>> {
-        let mut bytes = self.rest;
-        let step = take_step(&mut bytes, &self.key)?;
-        self.rest = bytes;
-        step.key.apply(&mut self.key);
-        Some(step)
-    }
 }
 
 /// Decodes the entry that follows one of `last_key`.
@@ -76,7 +46,7 @@ pub(super) fn take_key<'a>(bytes: &mut &'a [u8]) -> Option<(usize, &'a [u8])> {
 
 /// Decodes what follows the key of an entry.
 #[inline(always)]
-fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
+pub(super) fn take_entry(bytes: &mut &[u8]) -> Option<Entry> {
     let main = varint::take(bytes)? as i64;
     let sub = varint::take(bytes)?;
     let rev = Rev::new(main, u32::try_from(sub >> 1).ok()?);
@@ -112,14 +82,11 @@ mod tests {
             .flat_map(|key| [(key, 0), (key, 2)])
         {
             let (mut bytes, key) = (Vec::new(), key.as_bytes());
-            for stored in [Delta::of(b"abc", 0), Delta::of(key, said)] {
-                put_key(&mut bytes, stored);
-                put_numbers(&mut bytes, &Entry::new(Rev::new(2, 0), 2, 1, false));
-            }
-            let mut reader = EntryReader::new(&bytes);
-            let step = reader.read().and_then(|_| reader.read()).unwrap();
+            put_key(&mut bytes, Delta::of(key, said));
+            put_numbers(&mut bytes, &Entry::new(Rev::new(2, 0), 2, 1, false));
+            let step = take_step(&mut &bytes[..], b"abc").unwrap();
             assert_eq!(step.key, Delta::between(b"abc", key));
-            assert_eq!((reader.key(), step.order), (key, b"abc"[..].cmp(key)));
+            assert_eq!(step.order, b"abc"[..].cmp(key));
         }
     }
 }

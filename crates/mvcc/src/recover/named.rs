@@ -134,14 +134,14 @@ impl Marks {
 }
 
 /// Some records of the index: by their mark, or else by their place.
-struct Records {
+struct Subset {
     marked: Marks,
     found: RecordSet,
 }
 
-impl Records {
-    fn new(numbering: Numbering<'_>) -> Records {
-        Records {
+impl Subset {
+    fn new(numbering: Numbering<'_>) -> Subset {
+        Subset {
             marked: Marks::new(numbering.marks),
             found: RecordSet::default(),
         }
@@ -168,8 +168,8 @@ impl Records {
 /// The records that an index names.
 pub(super) struct Named<'a> {
     numbering: Numbering<'a>,
-    all: Records,
-    tombstones: Records,
+    all: Subset,
+    tombstones: Subset,
     entries: u64,
 }
 
@@ -177,8 +177,8 @@ impl<'a> Named<'a> {
     pub(super) fn new(numbering: Numbering<'a>) -> Self {
         Named {
             numbering,
-            all: Records::new(numbering),
-            tombstones: Records::new(numbering),
+            all: Subset::new(numbering),
+            tombstones: Subset::new(numbering),
             entries: 0,
         }
     }
@@ -224,16 +224,18 @@ impl<'a> Named<'a> {
     /// named as a tombstone but is none, or the reverse.
     fn live_among(&self, group: &RecordGroup<'_>) -> Result<u64, Rev> {
         let numbering = self.numbering;
+        let is_newer = |rev: Rev| rev.main > numbering.newest;
+        let newer = match group.bounds().map(is_newer) {
+            [true, _] => return Ok(group.bits(|_, _| true)),
+            [_, true] => group.bits(|rev, _| is_newer(rev)),
+            _ => 0,
+        };
         let named = self.all.among(group, numbering);
         let wrong = named & (group.tombstones() ^ self.tombstones.among(group, numbering));
         if wrong != 0 {
             return Err(group.rev(wrong.trailing_zeros()));
         }
-        let is_newer = |rev: Rev| rev.main > numbering.newest;
-        Ok(match group.bounds().into_iter().any(is_newer) {
-            true => named | group.bits(|rev, _| is_newer(rev)),
-            false => named,
-        })
+        Ok(named | newer)
     }
 
     /// The records, and all that are newer than the index, after [`Named::check`].

@@ -2,7 +2,7 @@
 //!
 //! So encoded they take about as much memory as they will in the index. A run knows nothing of other entries.
 
-use super::entries::{EntryReader, take_key};
+use super::entries::{take_entry, take_key};
 use crate::index::{Delta, Entry, PREFETCH_KEYS_MAX};
 use crate::index_file::{put_key, put_numbers};
 use std::cmp::{Ordering, Reverse};
@@ -123,26 +123,36 @@ impl Run {
         let key_at = |start: &usize| Some(split_key(&self.bytes[*start..]).0);
         let passed = self.starts.partition_point(|start| key_at(start) <= floor);
         let start = self.starts[..passed].last().copied().unwrap_or(0);
-        let mut reader = EntryReader::new(&self.bytes[start..]);
+        let (mut rest, mut key) = (&self.bytes[start..], Vec::new());
         loop {
-            let entry = reader.read()?.entry;
-            if Some(reader.key()) > floor {
-                return Some(Cursor { reader, entry });
+            let entry = take_next(&mut rest, &mut key)?;
+            if Some(&key[..]) > floor {
+                return Some(Cursor { key, entry, rest });
             }
         }
     }
 }
 
+/// Decodes the entry after one of `key`, and changes that to its key. `None` at the end of a run.
+#[inline(always)]
+fn take_next(bytes: &mut &[u8], key: &mut Vec<u8>) -> Option<Entry> {
+    let (shared, suffix) = take_key(bytes)?;
+    Delta { shared, suffix }.apply(key);
+    take_entry(bytes)
+}
+
 /// An entry of a run. The one that comes first in the index is the greatest.
 struct Cursor<'a> {
-    reader: EntryReader<'a>,
+    key: Vec<u8>,
     entry: Entry,
+    /// The entries that follow.
+    rest: &'a [u8],
 }
 
 impl Ord for Cursor<'_> {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_key = other.reader.key().cmp(self.reader.key());
+        let by_key = other.key.cmp(&self.key);
         by_key.then_with(|| self.entry.rev().cmp(&other.entry.rev()))
     }
 }
@@ -175,22 +185,17 @@ impl<'a> Merged<'a> {
     #[inline]
     pub(super) fn peek(&self) -> Option<(&[u8], Entry)> {
         let first = self.0.peek()?;
-        Some((first.reader.key(), first.entry))
+        Some((&first.key, first.entry))
     }
 
     #[inline]
     pub(super) fn advance(&mut self) {
         if let Some(mut first) = self.0.peek_mut() {
+            let Cursor { key, entry, rest } = &mut **first;
             // The processor does not read ahead in so many places.
-            prefetch(
-                first
-                    .reader
-                    .rest
-                    .get(AHEAD_BYTES..=AHEAD_BYTES)
-                    .unwrap_or_default(),
-            );
-            match first.reader.read() {
-                Some(step) => first.entry = step.entry,
+            prefetch(rest.get(AHEAD_BYTES..=AHEAD_BYTES).unwrap_or_default());
+            match take_next(rest, key) {
+                Some(next) => *entry = next,
                 None => drop(PeekMut::pop(first)),
             }
         }

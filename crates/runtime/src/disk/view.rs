@@ -69,8 +69,10 @@ impl DiskView for RealDisk {
         let Ok(file) = File::open(self.roots.locate(path)) else {
             return;
         };
-        let file_len = file.metadata().map_or(0, |metadata| metadata.len());
-        let end = file_len.min(offset.saturating_add(len));
+        let mut end = offset.saturating_add(len);
+        if len > ADVICE_BYTES {
+            end = end.min(file.metadata().map_or(0, |metadata| metadata.len()));
+        }
         for from in (offset..end).step_by(ADVICE_BYTES as usize) {
             // The first asks for all, so that a disk that takes large requests gets them.
             let most = if from == offset { len } else { ADVICE_BYTES };
