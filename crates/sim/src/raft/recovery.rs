@@ -9,8 +9,8 @@ use tenet_raft::{Raft, Role};
 
 use super::{EventKind, World};
 
-/// Ticks in which a cluster must recover. Elections among seven members with colliding timeouts
-/// take the longest.
+/// Ticks in which a cluster with a short log must recover. Elections among seven members with
+/// colliding timeouts take the longest.
 const RECOVERY_TICKS: u64 = 2_000;
 /// Rounds of messages within a tick.
 const EXCHANGES: u64 = 20;
@@ -32,11 +32,12 @@ impl World {
             self.counts.deadlocks += 1;
             return Ok(false);
         }
-        if tick == RECOVERY_TICKS {
+        // With the smallest messages and windows, a member catches up by three entries in a tick.
+        if tick == RECOVERY_TICKS + self.proposals {
             return Err(Violation::new(
                 Property::Progress,
                 format!(
-                    "nothing is committed {RECOVERY_TICKS} ticks after the faults have stopped: {}",
+                    "nothing is committed {tick} ticks after the faults have stopped: {}",
                     self.describe()
                 ),
             ));

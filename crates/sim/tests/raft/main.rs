@@ -40,6 +40,14 @@ fn random_clusters_keep_the_promises_of_raft() {
     );
 }
 
+/// In this seed, one member after the other gets a long log, entry by entry.
+#[test]
+fn a_slow_catch_up_is_no_lack_of_progress() {
+    let (counts, verdict) = run(Settings::from_seed(3_782));
+    assert_eq!(verdict, Ok(()));
+    assert!(counts.committed > 4_000, "the seed has changed: {counts:?}");
+}
+
 #[test]
 fn equal_seeds_give_equal_traces_and_others_do_not() {
     let trace = |seed| {
