@@ -68,3 +68,22 @@ test.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id
   expect(await page.locator(`[data-lesson-link="${id}"]`).textContent()).toContain("Done");
   await page.context().close();
 });
+
+test("a lesson that is chosen waits for its own cluster", async () => {
+  const { page, faults } = await openPage(lab);
+  await page.locator("[data-offer]").waitFor();
+  let release = () => {};
+  const released = new Promise<void>((resolve) => (release = resolve));
+  await page.route("**/api/run", (route) => released.then(() => route.continue()));
+  const { id } = lessons.find(({ input }) => input.members === 4)!;
+  await page.click("[data-lessons]");
+  await page.click(`[data-lesson-link="${id}"]`);
+  await page.locator(`[data-lesson="${id}"]`).waitFor();
+  expect(await page.locator("[data-offer]").count()).toBe(0);
+
+  release();
+  await page.click("[data-offer]");
+  await page.locator('[data-done="1"]').waitFor();
+  expect(faults).toEqual([]);
+  await page.context().close();
+});

@@ -55,9 +55,9 @@ export class Lab {
   #rate = 0;
   #pause_ms = 0;
 
-  /** Shows another input, after earlier requests have completed. */
-  open(input: Input, now_us: number): Promise<boolean> {
-    return this.#next(() => this.#open(input, now_us));
+  /** Shows another input, after earlier requests have completed. Calls `shown` then, also after a retry. */
+  open(input: Input, now_us: number, shown?: () => void): Promise<boolean> {
+    return this.#next(() => this.#open(input, now_us, 0, shown));
   }
 
   /** Runs steps one after the other, since each depends on the state after the last. */
@@ -69,7 +69,7 @@ export class Lab {
 
   /** Shows another input. If the server rejects it, the last one stays. The new run is known to be
    * equal to the last one up to `same_until_us`. */
-  async #open(input: Input, now_us: number, same_until_us = 0): Promise<boolean> {
+  async #open(input: Input, now_us: number, same_until_us: number, shown?: () => void): Promise<boolean> {
     const before = { input: this.input, now_us: this.now_us };
     this.input = input;
     this.#full = false;
@@ -82,26 +82,27 @@ export class Lab {
       this.now_us = this.seen_us = Math.min(now_us, trace.end_us);
       this.#full = trace.cut_short !== undefined || input.world !== undefined;
       this.notice = null;
+      shown?.();
       return true;
     } catch (error) {
       if (mine !== this.#asked) return false;
       if (this.run) Object.assign(this, before);
       this.#full = error instanceof Refused;
-      this.#complain(error, input, now_us);
+      this.#complain(error, input, now_us, shown);
       return false;
     } finally {
       if (mine === this.#asked) this.#waiting = false;
     }
   }
 
-  #complain(error: unknown, input: Input, now_us: number) {
+  #complain(error: unknown, input: Input, now_us: number, shown?: () => void) {
     const text = error instanceof Error ? error.message : String(error);
     if (error instanceof Refused) {
       this.notice = { text };
     } else {
       this.playing = false;
       const rest = this.run ? " What has happened so far can still be played." : "";
-      this.notice = { text: text + rest, retry: () => void this.open(input, now_us) };
+      this.notice = { text: text + rest, retry: () => void this.open(input, now_us, shown) };
     }
   }
 
@@ -145,10 +146,10 @@ export class Lab {
   }
 
   /** Starts a new cluster. */
-  async begin(input: Partial<Input>): Promise<void> {
+  async begin(input: Partial<Input>, shown?: () => void): Promise<void> {
     this.past = [];
     this.selected = null;
-    await this.open({ ...FIRST, ...input }, 0);
+    await this.open({ ...FIRST, ...input }, 0, shown);
   }
 
   seek(us: number) {

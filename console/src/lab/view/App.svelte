@@ -25,11 +25,20 @@
   const lab = new Lab();
   provideLab(lab);
   let lesson = $state.raw<Lesson | null>(lessons[0]!);
+  /** The lesson whose cluster is shown. Until the server has responded, it is still the last cluster. */
+  let staged = $state.raw<Lesson | null>(null);
   let finished = $state.raw<ReadonlySet<string>>(finishedLessons());
   let sheet = $state<"help" | "lessons" | "anew" | null>(null);
   let tab = $state<"events" | "selected" | "rules">("events");
   let copied = $state(false);
   let written = "";
+
+  /** Changes the lesson. Returns what to call when its cluster is shown. */
+  function choose(next: Lesson | null): () => void {
+    lesson = next;
+    staged = null;
+    return () => (staged = next);
+  }
 
   async function arrive() {
     let place = null;
@@ -40,13 +49,12 @@
       if (!(error instanceof BadLink)) throw error;
       complaint = `This link cannot be opened: ${error.message}. Here is a new cluster instead.`;
     }
-    lesson = place ? (lessons.find(({ id }) => id === place.lesson) ?? null) : lessons[0]!;
-    let opened = await lab.open(place?.input ?? FIRST, (place?.at_ms ?? 0) * 1000);
+    const shown = choose(place ? (lessons.find(({ id }) => id === place.lesson) ?? null) : lessons[0]!);
+    let opened = await lab.open(place?.input ?? FIRST, (place?.at_ms ?? 0) * 1000, shown);
     if (!opened && place && !lab.notice?.retry) {
       complaint = `This link cannot be opened: ${lab.notice?.text ?? ""}. Here is a new cluster instead.`;
       lab.notice = { text: complaint };
-      lesson = lessons[0]!;
-      opened = await lab.open(FIRST, 0);
+      opened = await lab.open(FIRST, 0, choose(lessons[0]!));
     }
     if (complaint && opened) lab.notice = { text: complaint };
     lab.playing = opened && !lab.still && !place;
@@ -54,9 +62,9 @@
 
   function begin(next: Lesson | null) {
     sheet = null;
-    lesson = next;
+    const shown = choose(next);
     tab = "events";
-    if (next) void lab.begin(next.input).then(() => (lab.playing = !lab.still));
+    if (next) void lab.begin(next.input, shown).then(() => (lab.playing = !lab.still));
   }
   function anew(input: Partial<Input>) {
     sheet = null;
@@ -176,7 +184,9 @@
         <Logs />
       </div>
       <aside class={{ guided: lesson !== null }}>
-        {#if lesson}{#key lesson}<Guide {lesson} {begin} finished={finish} />{/key}{/if}
+        {#if lesson}
+          {#key lesson}<Guide {lesson} isStaged={staged === lesson} {begin} finished={finish} />{/key}
+        {/if}
         <Side bind:tab />
       </aside>
     {/if}

@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { flushSync, mount, unmount } from "svelte";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { lessons } from "../lessons/index.ts";
+import { FIRST, toLink } from "../link.ts";
 import type { Input } from "../trace.ts";
 import App from "./App.svelte";
 
@@ -68,4 +70,18 @@ test("the logs say in words what their colours mean", async () => {
   );
   expect(cells.length).toBeGreaterThan(3);
   for (const cell of cells) expect(cell).toMatch(/term \d+, committed and applied/);
+});
+
+test("a lesson offers nothing until its own cluster has come, also after a second attempt", async () => {
+  await open();
+  answer = () => new Response("<html>", { status: 502 });
+  const { id, input } = lessons.find(({ title }) => title === "Two against two")!;
+  location.hash = toLink({ input: { ...FIRST, ...input }, at_ms: 0, lesson: id });
+  await vi.waitFor(() => expect(document.querySelector("[role=alert] button")).not.toBeNull());
+  expect(document.querySelector("#lesson")!.textContent).toBe("Two against two");
+  expect(document.querySelector("[data-offer]")).toBeNull();
+
+  answer = () => new Response(recording);
+  click("[role=alert] button");
+  await vi.waitFor(() => expect(document.querySelector("[data-offer]")?.textContent).toContain("Split"));
 });

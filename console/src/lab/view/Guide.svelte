@@ -6,16 +6,18 @@
 
   interface Props {
     lesson: Lesson;
+    /** Whether the lab shows the cluster of this lesson. Its steps mean nothing in another. */
+    isStaged: boolean;
     begin: (lesson: Lesson | null) => void;
     finished: (lesson: Lesson) => void;
   }
-  let { lesson, begin, finished }: Props = $props();
+  let { lesson, isStaged, begin, finished }: Props = $props();
   const lab = useLab();
 
-  const places = $derived(lab.run ? reached(lab.run, lesson) : []);
+  const places = $derived(isStaged && lab.run ? reached(lab.run, lesson) : []);
   const done = $derived(places.filter((place) => place <= lab.count).length);
   const step = $derived(lesson.steps[done]);
-  const offer = $derived(lab.state ? step?.offer?.(lab.state) : null);
+  const offer = $derived(isStaged && lab.state ? step?.offer?.(lab.state) : null);
   const next = $derived(lessons[lessons.indexOf(lesson) + 1]);
   let hint = $state(false);
 
@@ -62,7 +64,7 @@
     <div class="tools">
       {#if offer}
         <button class="button main" data-offer onclick={() => take(offer)}>{offer.label}</button>
-      {:else if !lab.playing}
+      {:else if isStaged && !lab.playing}
         <button class="button main" data-offer onclick={() => (lab.playing = true)}>
           <Icon name="play" />Play
         </button>
