@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -59,6 +61,9 @@ func replaceAll(t *testing.T, etcd string, options server.Options, users bool) {
 			failed := l.failures()[before:]
 			fmt.Printf("member %d runs %s after %.1f s: %d writes, hash %d everywhere, errors: %q\n",
 				at, filepath.Base(program), took.Seconds(), l.answered.Load(), hash, failed)
+			if users && step == 2 {
+				failed = slices.DeleteFunc(failed, isInterruptedLogin)
+			}
 			// An etcd that gives up the leadership drops the writes that it is working on and those
 			// that others forward to it, also in a cluster of its own. So there is one such step,
 			// and its errors do not count.
@@ -71,6 +76,13 @@ func replaceAll(t *testing.T, etcd string, options server.Options, users bool) {
 	if err := errors.Join(l.end(), l.inOrder()); err != nil {
 		t.Error(err)
 	}
+}
+
+// isInterruptedLogin recognizes a login at etcd during a change of the leader. The client logs in
+// again when a restarted member has forgotten its token, and reports the error as that of the put.
+// No put itself gets it.
+func isInterruptedLogin(failure string) bool {
+	return strings.HasSuffix(failure, rpctypes.ErrLeaderChanged.Error())
 }
 
 // replace stops a member and starts another program on its data. It returns how long that took.
