@@ -151,23 +151,29 @@ impl Voters {
         term: Term,
         mut disk: impl FnMut(MemberId) -> Durable,
     ) -> Verdict {
+        let holds = |id| {
+            let found = disk(id);
+            found.in_snapshot || found.term == Some(term)
+        };
+        self.require_quorum(holds, Property::CommittedIsDurable, |count, half| {
+            format!(
+                "{} commits entry {term}/{index}, which is on {count} disks of {half:?}",
+                by(leader)
+            )
+        })
+    }
+
+    /// Requires that a majority of each half agrees. `describe` gets the count of one that falls short.
+    pub(super) fn require_quorum(
+        &self,
+        mut agrees: impl FnMut(MemberId) -> bool,
+        property: Property,
+        describe: impl Fn(usize, &[MemberId]) -> String,
+    ) -> Verdict {
         for half in [&self.incoming, &self.outgoing] {
-            let holds = |id: &&MemberId| {
-                let found = disk(**id);
-                found.in_snapshot || found.term == Some(term)
-            };
-            let count = half.iter().filter(holds).count();
-            let needed = if half.is_empty() {
-                0
-            } else {
-                half.len() / 2 + 1
-            };
-            require(count >= needed, Property::CommittedIsDurable, || {
-                format!(
-                    "{} commits entry {term}/{index}, which is on {count} disks of {half:?}",
-                    by(leader)
-                )
-            })?;
+            let count = half.iter().filter(|id| agrees(**id)).count();
+            let is_majority = half.is_empty() || count > half.len() / 2;
+            require(is_majority, property, || describe(count, half))?;
         }
         Ok(())
     }

@@ -62,15 +62,10 @@ impl Reads {
         voters: &Voters,
         has_heard: impl Fn(MemberId) -> bool,
     ) -> Verdict {
-        for half in [&voters.incoming, &voters.outgoing] {
-            let agrees = |id: &&MemberId| **id == leader || has_heard(**id);
-            let count = half.iter().filter(agrees).count();
-            let is_quorum = half.is_empty() || count > half.len() / 2;
-            require(is_quorum, Property::ReadLinearizability, || {
-                format!("{} confirms a read with {count} of {half:?}", by(leader))
-            })?;
-        }
-        Ok(())
+        let agrees = |id| id == leader || has_heard(id);
+        voters.require_quorum(agrees, Property::ReadLinearizability, |count, half| {
+            format!("{} confirms a read with {count} of {half:?}", by(leader))
+        })
     }
 
     /// Checks a read that a member in `term` serves at an index that was committed in `commit_term`.
