@@ -447,13 +447,13 @@ async fn calls_are_counted_as_etcd_counts_them() {
     client
         .send(request("/etcdserverpb.KV/Foo"), range_frame())
         .await;
-    // A call whose client disconnects long before its deadline is counted as canceled.
+    // A call whose client disconnects is counted as canceled.
     server.fake.delay_puts(Duration::from_secs(60));
     let put = pb::PutRequest {
         key: Bytes::from_static(b"k"),
         ..Default::default()
     };
-    let (answer, mut stream) = client.open(request(PUT).header("grpc-timeout", "1H")).await;
+    let (answer, mut stream) = client.open(request(PUT)).await;
     stream
         .send_data(frame(0, &put.encode_to_vec()), true)
         .expect("sent");
@@ -484,6 +484,14 @@ async fn calls_are_counted_as_etcd_counts_them() {
     ] {
         assert_eq!(value_of(&page, series), value, "{series}");
     }
+    // A call that is given up long before its deadline counts as canceled, too.
+    let (answer, mut stream) = client.open(request(PUT).header("grpc-timeout", "1H")).await;
+    stream
+        .send_data(frame(0, &put.encode_to_vec()), true)
+        .expect("sent");
+    eventually(&server, "grpc_server_started_total{grpc_method=\"Put\"", 2).await;
+    drop((answer, stream));
+    eventually(&server, canceled, 2).await;
 }
 
 /// Waits until the series has the value. Returns the page of metrics.
