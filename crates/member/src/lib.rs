@@ -73,7 +73,7 @@ pub use identity::{Identity, RequestIds};
 pub use keeper::{Abandoned, JobResult, Keeper, KeeperError, StoreJob};
 pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal};
 pub use log_writer::{LogInput, LogOutputs, LogWriter};
-pub use messages::{Awaited, Committed, Input, LogAppend, Notice, Outputs};
+pub use messages::{Awaited, Committed, Input, LogAppend, Notice, Outputs, Witness};
 pub use own_proposals::OwnProposals;
 pub use progress::{Permit, Progress};
 pub use proposal::{Change, Prepared, Proposal};

@@ -9,7 +9,7 @@ use crate::proposal::{Change, Local, Proposal};
 use crate::waiter::Outcome;
 use bytes::Bytes;
 use std::collections::VecDeque;
-use tenet_base::{Index, MemberId, Term};
+use tenet_base::{Index, LeaseId, MemberId, Term};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChangeV2, ConfState, Entry, HardState, Message};
 use tenet_state::State;
@@ -42,6 +42,15 @@ pub enum Input<W> {
     Matched(W),
     /// Asks for a ReadIndex round. The waiter is completed when the read may run.
     Read(W),
+    /// The same for renewals, which need only the grants and revokes of their leases to be applied.
+    ReadLeases {
+        /// The leases.
+        leases: Vec<LeaseId>,
+        /// The follower that has forwarded them.
+        witness: Option<Witness>,
+        /// Completed when the lessor may renew them.
+        waiter: W,
+    },
     /// One heartbeat interval has passed.
     Tick,
     /// Skips this many heartbeat intervals of the wait for the first election.
@@ -80,6 +89,18 @@ pub enum Input<W> {
     Stuck,
     /// The member stops: fail all waiters.
     Stop,
+}
+
+/// A follower, and its term at a moment after a client had sent a request.
+///
+/// If the leader of that term has not left it either, and the two are a quorum, no later leader was elected
+/// before the request. That is all that a round of heartbeats would show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Witness {
+    /// The follower.
+    pub member: MemberId,
+    /// Its term.
+    pub term: Term,
 }
 
 /// Committed entries for the applier.

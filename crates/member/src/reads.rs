@@ -9,6 +9,7 @@
 //! without a clock.
 
 use crate::messages::{Notice, Outputs};
+use crate::waiter::Outcome;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -27,6 +28,7 @@ struct Waiting<W> {
     /// The first round that is sent after its arrival. That or any later one confirms it.
     round: u64,
     deadline_tick: u64,
+    needs_applier: bool,
 }
 
 /// The reads that wait, and their rounds.
@@ -54,6 +56,15 @@ impl<W> ReadRounds<W> {
     }
 
     pub(crate) fn push(&mut self, waiter: W, deadline_tick: u64, out: &mut Outputs<W>) {
+        self.add(waiter, deadline_tick, true, out);
+    }
+
+    /// Adds a read that no unapplied entry concerns. It is completed as soon as its round is confirmed.
+    pub(crate) fn push_applied(&mut self, waiter: W, deadline_tick: u64, out: &mut Outputs<W>) {
+        self.add(waiter, deadline_tick, false, out);
+    }
+
+    fn add(&mut self, waiter: W, deadline_tick: u64, needs_applier: bool, out: &mut Outputs<W>) {
         if self.reads.len() >= limits::READ_QUEUE_MAX {
             let error = ApiError::RequestTooManyRequests;
             return out.answers.push((waiter, Err(error)));
@@ -66,6 +77,7 @@ impl<W> ReadRounds<W> {
             waiter,
             round,
             deadline_tick,
+            needs_applier,
         });
     }
 
@@ -109,8 +121,16 @@ impl<W> ReadRounds<W> {
         };
         (self.sent.start, self.since_tick) = (id + 1, self.tick);
         let served = self.reads.drain(..self.served_by(id));
-        out.reads
-            .push((index, served.map(|read| read.waiter).collect()));
+        let mut waiters = Vec::with_capacity(served.len());
+        for read in served {
+            match read.needs_applier {
+                true => waiters.push(read.waiter),
+                false => out.answers.push((read.waiter, Ok(Outcome::Retry))),
+            }
+        }
+        if !waiters.is_empty() {
+            out.reads.push((index, waiters));
+        }
         self.forget_unneeded_rounds();
     }
 
@@ -158,7 +178,7 @@ mod tests {
     use super::*;
 
     fn texts(
-        answers: &[(&'static str, Result<crate::waiter::Outcome, ApiError>)],
+        answers: &[(&'static str, Result<Outcome, ApiError>)],
     ) -> Vec<(&'static str, &'static str)> {
         answers
             .iter()

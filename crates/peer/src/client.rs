@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::limits::PEER_RESPONSE_BYTES_MAX;
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
+use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
 use tenet_proto::Versions;
 use tenet_proto::etcdserverpb::{
@@ -245,7 +246,21 @@ impl Client {
         urls: &[PeerUrl],
         leases: &[LeaseId],
     ) -> Result<Result<Option<Vec<i64>>, LeaseError>, CallError> {
+        self.keep_alive_witnessed(urls, leases, None).await
+    }
+
+    /// Like [`Client::keep_alive_all`]. The term of a witness must have been read after all these renewals came.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn keep_alive_witnessed(
+        &self,
+        urls: &[PeerUrl],
+        leases: &[LeaseId],
+        witness: Option<Witness>,
+    ) -> Result<Result<Option<Vec<i64>>, LeaseError>, CallError> {
         let asked = CallRequest {
+            witness,
             kind: Some("application/octet-stream"),
             ..post(
                 RENEWALS_PATH,
@@ -322,6 +337,7 @@ struct CallRequest {
     kind: Option<&'static str>,
     cluster: Option<HeaderValue>,
     token: Option<HeaderValue>,
+    witness: Option<Witness>,
     body: Bytes,
 }
 
@@ -332,6 +348,7 @@ fn get(path: &str) -> CallRequest {
         kind: None,
         cluster: None,
         token: None,
+        witness: None,
         body: Bytes::new(),
     }
 }
@@ -359,6 +376,9 @@ impl CallRequest {
         }
         if let Some(token) = &self.token {
             headers.insert(AUTHORIZATION, token.clone());
+        }
+        if let Some(witness) = self.witness {
+            headers::insert_witness(headers, witness);
         }
         request
     }

@@ -4,6 +4,7 @@ use crate::body::Database;
 use bytes::Bytes;
 use std::pin::Pin;
 use tenet_base::{LeaseId, MemberId, Revision};
+use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
 use tenet_proto::Versions;
 use tenet_proto::etcdserverpb::LeaseTimeToLiveResponse;
@@ -131,6 +132,15 @@ pub trait Handler: Send + Sync + 'static {
             }
             Ok(ttls)
         })
+    }
+
+    /// The same, with the sender and its term if it names them.
+    fn keep_alive_witnessed(
+        &self,
+        leases: Vec<LeaseId>,
+        _witness: Option<Witness>,
+    ) -> ResponseFuture<Result<Vec<i64>, LeaseError>> {
+        self.keep_alive_all(leases)
     }
 
     /// The remaining TTL of a lease, and its keys if `keys` is set.

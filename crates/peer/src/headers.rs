@@ -2,7 +2,8 @@
 
 use crate::options::Options;
 use http::header::{HeaderMap, HeaderName, HeaderValue};
-use tenet_base::{ClusterId, MemberId};
+use tenet_base::{ClusterId, MemberId, Term};
+use tenet_member::Witness;
 
 /// The id of the sender.
 pub(crate) const FROM: HeaderName = HeaderName::from_static("x-server-from");
@@ -20,6 +21,8 @@ pub(crate) const PEER_URLS: HeaderName = HeaderName::from_static("x-peerurls");
 pub(crate) const TAKES: HeaderName = HeaderName::from_static("x-tenet-takes");
 /// Its value: version 1 of the stream of entries.
 const ENTRIES: HeaderValue = HeaderValue::from_static("entries-1");
+/// The term of the sender of renewals. Only Tenet sends it.
+const TERM: HeaderName = HeaderName::from_static("x-tenet-term");
 
 /// The version of a member that sends none, as in etcd.
 const VERSION_IF_MISSING: &str = "2.0.0";
@@ -115,6 +118,20 @@ pub(crate) fn own(options: &Options) -> HeaderMap {
 /// Whether the sender accepts snapshots as streams of entries.
 pub(crate) fn takes_entries(headers: &HeaderMap) -> bool {
     headers.get(TAKES) == Some(&ENTRIES)
+}
+
+pub(crate) fn insert_witness(headers: &mut HeaderMap, witness: Witness) {
+    let from = HeaderValue::from_str(&witness.member.to_string());
+    headers.insert(FROM, from.expect("numbers are valid in headers"));
+    headers.insert(TERM, witness.term.get().into());
+}
+
+/// The sender and its term, if it names both.
+pub(crate) fn witness(headers: &HeaderMap) -> Option<Witness> {
+    Some(Witness {
+        member: member_id(text(headers, &FROM))?,
+        term: Term(text(headers, &TERM).parse().ok()?),
+    })
 }
 
 /// The cluster as a header.

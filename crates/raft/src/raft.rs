@@ -22,7 +22,7 @@ use crate::log::Log;
 use crate::marks::{Mark, mark};
 use crate::output::{ReadState, SoftState};
 use crate::read_index::Reads;
-use crate::store::LogStore;
+use crate::store::{LogStore, MemoryLog};
 use crate::tracker::{ProgressMap, Tracker};
 
 /// The role of a member.
@@ -484,6 +484,19 @@ impl<S: LogStore> Raft<S> {
     /// which member campaigns first.
     pub fn set_election_timeout(&mut self, ticks: u32) {
         self.election_timeout = ticks;
+    }
+}
+
+impl Raft<MemoryLog> {
+    /// The committed entries after `index`, also those that are not durable here.
+    ///
+    /// # Panics
+    /// If one of them is compacted, or a snapshot is being installed.
+    pub fn committed_after(&self, index: Index) -> impl Iterator<Item = &Entry> {
+        let (high, offset) = (self.log.committed().next(), self.log.unstable.offset());
+        let low = index.next().min(high);
+        let stable = self.log.store.range(low.min(offset), high.min(offset));
+        stable.chain(self.log.unstable.range(low.max(offset), high.max(offset)))
     }
 }
 

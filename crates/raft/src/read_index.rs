@@ -256,7 +256,9 @@ impl<S: LogStore> Raft<S> {
         self.broadcast_heartbeat();
     }
 
-    fn is_quorum_with(&self, other: MemberId) -> bool {
+    /// Whether this member and one other are a quorum.
+    #[must_use]
+    pub fn is_quorum_with(&self, other: MemberId) -> bool {
         let voters = &self.tracker.configuration.voters;
         voters.vote_result(|id| Some(id == other || self.is_self(id))) == VoteResult::Won
     }

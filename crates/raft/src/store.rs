@@ -223,6 +223,12 @@ impl MemoryLog {
         self.bytes
     }
 
+    /// The entries at `low..high`, all of which it must hold.
+    pub(crate) fn range(&self, low: Index, high: Index) -> impl Iterator<Item = &Entry> {
+        let [from, to] = [low, high].map(|index| (index.get() - self.base.0.get() - 1) as usize);
+        self.entries.range(from..to)
+    }
+
     /// Drops the entries at and after `first`.
     fn truncate(&mut self, first: Index) {
         let keep = first.get().saturating_sub(self.base.0.get() + 1) as usize;

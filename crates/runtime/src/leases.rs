@@ -8,7 +8,9 @@ use crate::forward::OnNewLeader;
 use crate::node::{Node, unexpected};
 use crate::waiter::{Answered, TaskWaiter};
 use tenet_base::LeaseId;
-use tenet_member::{ApplyInput, AuthInfo, LeaseCounts, Outcome, Remaining, Renewal, Write};
+use tenet_member::{
+    ApplyInput, AuthInfo, Input, LeaseCounts, Outcome, Remaining, Renewal, Witness, Write,
+};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
@@ -126,6 +128,18 @@ impl Node {
     /// # Errors
     /// As for one lease.
     pub async fn renew_all_here(&self, ids: &[LeaseId]) -> Result<Vec<i64>, ApiError> {
+        self.renew_witnessed(ids, None).await
+    }
+
+    /// Like [`Node::renew_all_here`]. A witness may save the round that confirms leadership.
+    ///
+    /// # Errors
+    /// As for one lease.
+    pub async fn renew_witnessed(
+        &self,
+        ids: &[LeaseId],
+        witness: Option<Witness>,
+    ) -> Result<Vec<i64>, ApiError> {
         let mut ttls = vec![0; ids.len()];
         let mut left: Vec<usize> = (0..ids.len()).collect();
         let mut confirmed = false;
@@ -146,7 +160,13 @@ impl Node {
             confirmed = pass.wakeups.is_empty();
             if confirmed {
                 // If leadership was lost meanwhile, the lessor notices at the retry.
-                self.read_barrier().await?;
+                let leases = left.iter().map(|at| ids[*at]).collect();
+                let read = |waiter| Input::ReadLeases {
+                    leases,
+                    witness,
+                    waiter,
+                };
+                self.barrier(read).await?;
             }
             for wakeup in pass.wakeups {
                 self.wait_for_lessor(Some(wakeup)).await?;

@@ -714,11 +714,18 @@ impl Node {
 
     /// Waits until the newest published view has every write that was acknowledged before this
     /// call.
-    pub(crate) async fn read_barrier(&self) -> Result<(), ApiError> {
+    pub(crate) fn read_barrier(&self) -> impl Future<Output = Result<(), ApiError>> {
+        self.barrier(Input::Read)
+    }
+
+    pub(crate) async fn barrier(
+        &self,
+        read: impl FnOnce(TaskWaiter) -> Input<TaskWaiter>,
+    ) -> Result<(), ApiError> {
         if self.0.frontend.progress().reads_alone() {
             return Ok(());
         }
-        match self.ask(Input::Read).await {
+        match self.ask(read).await {
             Ok(_) => Ok(()),
             Err(error) => {
                 self.0.metrics.read_indexes_failed.add(1);

@@ -90,7 +90,7 @@ impl Mailboxes {
 
     /// Sends a request to the consensus thread. A write does not wake it while the log is syncing.
     pub(crate) fn request(&self, input: Input<TaskWaiter>) {
-        let needs_log = !matches!(input, Input::Read(_));
+        let needs_log = !matches!(input, Input::Read(_) | Input::ReadLeases { .. });
         let will_wake =
             || (needs_log && self.syncing.load(Ordering::SeqCst)) || self.late_wake.plan();
         self.consensus.push_quietly(input, will_wake);

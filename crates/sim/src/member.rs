@@ -17,7 +17,7 @@ use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Change, Consensus, Frontend,
     Input, JobResult, Keeper, KeeperError, Lessor, LogInput, LogOutputs, LogWriter, Notice,
     Options, Outcome, Outputs, Proposal, Receiver, Remaining, Renewal, StoreJob, TakeInError,
-    Waiter, WatchHub, Write, boot,
+    Waiter, WatchHub, Witness, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChange, Message, Snapshot, SnapshotMetadata};
@@ -248,6 +248,15 @@ impl SimMember {
         }
     }
 
+    /// The same before the renewal of a lease.
+    pub(crate) fn read_lease(&mut self, request: u64, id: LeaseId, witness: Option<Witness>) {
+        self.to_consensus.push(Input::ReadLeases {
+            leases: vec![id],
+            witness,
+            waiter: self.client(request),
+        });
+    }
+
     /// Proposes a configuration change as request number `request`.
     pub fn change(&mut self, request: u64, change: ConfChange) {
         let waiter = self.client(request);
@@ -385,7 +394,7 @@ impl SimMember {
     }
 
     /// Like [`SimMember::renew`], at a time that may be later than the last tick. `confirmed` says
-    /// that a ReadIndex round was completed.
+    /// that a read of the lease was completed.
     pub fn renew_at(&mut self, request: u64, id: LeaseId, now_ms: u64, confirmed: bool) -> Renewal {
         let client = self.client(request);
         let waiter = || client;

@@ -8,19 +8,23 @@
 //! Invariants: entries reach the applier in index order, without a gap, each once, and only when
 //! they are committed and durable here. A waiter is completed at most once.
 //!
-//! The actor must not know files, sockets, clocks (it counts ticks), or what a request means.
+//! The actor must not know files, sockets, clocks (it counts ticks), or what a request means, beyond
+//! what [`UnappliedLeases`] says.
 
 mod acks;
 mod appends;
 mod catching_up;
 mod leader_contact;
 mod proposals;
+#[cfg(test)]
+mod renewal_tests;
 mod retention;
 #[cfg(test)]
 mod tests;
 mod unfreed;
 
-use crate::messages::{Committed, Input, Notice, Outputs};
+use crate::lease::UnappliedLeases;
+use crate::messages::{Committed, Input, Notice, Outputs, Witness};
 use crate::progress::Progress;
 use crate::reads::ReadRounds;
 use crate::waiter::{Outcome, Waiter};
@@ -31,7 +35,7 @@ use catching_up::CatchingUp;
 use leader_contact::LeaderContact;
 use proposals::Proposals;
 use std::sync::Arc;
-use tenet_base::{Index, MemberId, limits};
+use tenet_base::{Index, LeaseId, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
 use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
@@ -72,6 +76,7 @@ pub struct Consensus<W> {
     contact: LeaderContact,
     transfers: Vec<Transfer<W>>,
     reads: ReadRounds<W>,
+    unapplied_leases: UnappliedLeases,
     /// The last index handed to the applier.
     handed_over: Index,
     applied: Index,
@@ -117,6 +122,7 @@ impl<W: Waiter> Consensus<W> {
             proposals: Proposals::new(),
             transfers: Vec::new(),
             reads: ReadRounds::new(read_id_seed),
+            unapplied_leases: UnappliedLeases::default(),
             handed_over: applied,
             applied,
             conf_state,
@@ -214,6 +220,11 @@ impl<W: Waiter> Consensus<W> {
             Input::TransferLeader { to, waiter } => self.transfer(to, waiter, out),
             Input::Matched(waiter) => out.answers.push((waiter, self.matched())),
             Input::Read(waiter) => self.reads.push(waiter, deadline_tick, out),
+            Input::ReadLeases {
+                leases,
+                witness,
+                waiter,
+            } => self.read_leases(&leases, witness, waiter, out),
             Input::Tick => self.on_tick(out),
             Input::Advance(ticks) => (0..ticks).for_each(|_| self.raft.tick()),
             Input::TakePart => self.holds_back = false,
@@ -299,6 +310,7 @@ impl<W: Waiter> Consensus<W> {
         self.catching_up.tick(self.tick);
         self.yield_leadership();
         self.reads.tick(self.tick, out);
+        self.unapplied_leases.forget_through(self.applied);
         self.proposals.tick(self.tick, out);
         let now = self.tick;
         self.find_transferees();
@@ -386,6 +398,34 @@ impl<W: Waiter> Consensus<W> {
             .tracker()
             .configuration
             .is_sole_voter(self.raft.id())
+    }
+
+    /// Starts a read of leases, without the steps that it does not need.
+    fn read_leases(
+        &mut self,
+        leases: &[LeaseId],
+        witness: Option<Witness>,
+        waiter: W,
+        out: &mut Outputs<W>,
+    ) {
+        // The applier's own reports may come late.
+        let (raft, applied) = (&self.raft, self.progress.applied());
+        let confirms = |by: Witness| by.term == raft.term() && raft.is_quorum_with(by.member);
+        let deadline_tick = self.tick + self.request_ticks;
+        if !self.is_caught_up_leader() || self.unapplied_leases.has_any(leases, raft, applied) {
+            self.reads.push(waiter, deadline_tick, out);
+        } else if witness.is_some_and(confirms) {
+            out.answers.push((waiter, Ok(Outcome::Retry)));
+        } else {
+            self.reads.push_applied(waiter, deadline_tick, out);
+        }
+    }
+
+    /// Whether this member leads and has applied an entry of its term, and so all writes that earlier terms
+    /// acknowledged.
+    fn is_caught_up_leader(&self) -> bool {
+        self.raft.role() == Role::Leader
+            && self.raft.log().term(self.applied) == Ok(self.raft.term())
     }
 
     fn start_read_round(&mut self, out: &mut Outputs<W>) {
@@ -493,13 +533,7 @@ impl<W: Waiter> Consensus<W> {
         let commit = Index(raft.hard_state().commit);
         self.progress.set_leadership(raft.term(), raft.leader());
         self.progress.set_committed(commit);
-        // The view has all writes that earlier terms acknowledged once it has an entry of this
-        // term.
-        let applied_here = raft
-            .log()
-            .term(self.applied)
-            .is_ok_and(|term| term == raft.term());
-        let alone = raft.role() == Role::Leader && self.is_sole_voter() && applied_here;
+        let alone = self.is_sole_voter() && self.is_caught_up_leader();
         self.progress.set_alone(alone);
         let learners = &raft.tracker().configuration.learners;
         self.progress.set_learner(learners.contains(raft.id()));
@@ -523,7 +557,10 @@ impl<W: Waiter> Consensus<W> {
             Input::ProposeChange(change) => {
                 out.answers.push((change.waiter, Err(ApiError::Stopped)));
             }
-            Input::Read(waiter) | Input::Matched(waiter) | Input::TransferLeader { waiter, .. } => {
+            Input::Read(waiter)
+            | Input::ReadLeases { waiter, .. }
+            | Input::Matched(waiter)
+            | Input::TransferLeader { waiter, .. } => {
                 out.answers.push((waiter, Err(ApiError::Stopped)));
             }
             _ => {}

@@ -10,7 +10,7 @@ const LEADER: MemberId = MemberId(1);
 const LEARNER: MemberId = MemberId(2);
 
 #[derive(Debug)]
-struct Nobody;
+pub(super) struct Nobody;
 
 impl Waiter for Nobody {
     fn complete(self, _: Result<Outcome, ApiError>) {}

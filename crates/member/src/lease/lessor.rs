@@ -81,7 +81,7 @@ pub enum Renewal {
         #[allow(missing_docs)]
         urgent: bool,
     },
-    /// Another member may lead by now and have revoked the lease: run a ReadIndex round, then retry
+    /// Another member may lead by now and have revoked the lease: send [`Input::ReadLeases`], then retry
     /// with `confirmed`.
     Unsure,
     /// Rejected, because too many requests wait.
@@ -237,7 +237,7 @@ impl<W> Lessor<W> {
 
     /// Renews a lease from `now_ms` on. `waiter` is called only if the request has to wait.
     ///
-    /// `confirmed` means that a ReadIndex round was completed since the last result other than
+    /// `confirmed` means that [`Input::ReadLeases`] was completed since the last result other than
     /// [`Renewal::Unsure`]. It is needed because a replaced leader notices late: it could renew a
     /// lease that its successor has already revoked.
     pub fn renew(

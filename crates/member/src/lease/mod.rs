@@ -6,7 +6,9 @@
 
 mod lessor;
 mod table;
+mod unapplied;
 mod waits;
 mod wheel;
 
 pub use lessor::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal};
+pub(crate) use unapplied::UnappliedLeases;

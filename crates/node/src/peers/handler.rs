@@ -5,8 +5,8 @@ use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_api::Token;
 use tenet_base::{LeaseId, MemberId, Revision, limits};
-use tenet_member::AuthInfo;
 use tenet_member::corruption::HashKv;
+use tenet_member::{AuthInfo, Witness};
 use tenet_peer::{
     Database, Handler, LeaseError, PromoteError, QueueFull, ReceiveSnapshotError, ResponseFuture,
 };
@@ -124,7 +124,7 @@ impl Handler for Peers {
     }
 
     fn keep_alive(&self, lease: LeaseId) -> ResponseFuture<Result<i64, LeaseError>> {
-        let renewal = self.keep_alive_all(vec![lease]);
+        let renewal = self.keep_alive_witnessed(vec![lease], None);
         Box::pin(async move {
             match renewal.await?[0] {
                 0 => Err(LeaseError::NotFound),
@@ -133,13 +133,19 @@ impl Handler for Peers {
         })
     }
 
-    fn keep_alive_all(&self, leases: Vec<LeaseId>) -> ResponseFuture<Result<Vec<i64>, LeaseError>> {
+    fn keep_alive_witnessed(
+        &self,
+        leases: Vec<LeaseId>,
+        witness: Option<Witness>,
+    ) -> ResponseFuture<Result<Vec<i64>, LeaseError>> {
         let node = self.node.clone();
         Box::pin(async move {
             if !node.is_leader() {
                 return Err(LeaseError::NotPrimary);
             }
-            node.renew_all_here(&leases).await.map_err(refusal)
+            node.renew_witnessed(&leases, witness)
+                .await
+                .map_err(refusal)
         })
     }
 

@@ -6,6 +6,7 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::{LeaseId, MemberId, limits};
+use tenet_member::Witness;
 use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
@@ -89,7 +90,13 @@ impl PeerTransport for Peers {
         let (node, client) = (self.node.clone(), self.lease_clients.shared.clone());
         let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
             let (client, urls) = (client.clone(), urls_of(&node, leader));
-            Box::pin(async move { shared(client.keep_alive_all(&urls, &leases).await) })
+            let witness = Some(Witness {
+                member: node.identity().member,
+                term: node.progress().term(),
+            });
+            Box::pin(
+                async move { shared(client.keep_alive_witnessed(&urls, &leases, witness).await) },
+            )
         };
         let (node, client) = (self.node.clone(), self.lease_clients.alone.clone());
         let (renewals, own) = (self.renewals.clone(), leases.clone());

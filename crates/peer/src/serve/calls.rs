@@ -131,6 +131,7 @@ impl PeerServer {
 
     /// `POST /tenet/leases`: renews leases together.
     pub(super) async fn keep_alive_all(&self, request: Request<Incoming>) -> ServerResponse {
+        let witness = headers::witness(request.headers());
         let body = match self.lease_body(request).await {
             Ok(body) => body,
             Err(refusal) => return refusal,
@@ -140,7 +141,7 @@ impl PeerServer {
             return error(StatusCode::BAD_REQUEST, "error unmarshalling request");
         };
         let leases = ids.into_iter().map(LeaseId).collect();
-        match self.handler().keep_alive_all(leases).await {
+        match self.handler().keep_alive_witnessed(leases, witness).await {
             Ok(ttls) => good(BINARY, encode_renewals(ttls.into_iter())),
             Err(reason) => lease_refused(&reason, StatusCode::BAD_REQUEST),
         }

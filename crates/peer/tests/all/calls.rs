@@ -2,7 +2,8 @@
 
 use crate::world::{CLUSTER, Member, answer, connect, read_until, request};
 use std::time::Duration;
-use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
+use tenet_base::{ClusterId, LeaseId, MemberId, Revision, Term};
+use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
 use tenet_peer::{CallError, Client, HashKvAnswer, LeaseError, PeerUrl, PromoteError};
 use tenet_proto::Versions;
@@ -54,6 +55,26 @@ async fn every_call_gets_its_response() {
     );
     let promoted = client.promote(&urls, MemberId(1), None).await.unwrap();
     assert!(promoted.unwrap().starts_with(b"[{"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renewals_name_their_witness_only_if_they_have_one() {
+    let member = Member::start(1).await;
+    let (client, urls) = (client(), [member.url.clone()]);
+    let sent = [
+        None,
+        Some(Witness {
+            member: MemberId(0xab),
+            term: Term(17),
+        }),
+    ];
+    for witness in sent {
+        let renewed = client.keep_alive_witnessed(&urls, &[LeaseId(1)], witness);
+        assert_eq!(renewed.await.unwrap(), Ok(Some(vec![60])));
+    }
+    member
+        .until("the witnesses", |seen| seen.witnesses == sent)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
+use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
 use tenet_peer::{
     Database, Handler, LeaseError, Options, PeerUrl, PromoteError, QueueFull, ReceiveSnapshotError,
@@ -38,6 +39,7 @@ pub(crate) struct Seen {
     pub(crate) databases: Vec<Result<Vec<u8>, String>>,
     /// The form of each snapshot.
     pub(crate) forms: Vec<Form>,
+    pub(crate) witnesses: Vec<Option<Witness>>,
 }
 
 /// A handler that records all calls.
@@ -170,6 +172,15 @@ impl Handler for Recorder {
 
     fn keep_alive(&self, lease: LeaseId) -> ResponseFuture<Result<i64, LeaseError>> {
         now(refused_lease(lease).map_or(Ok(60), Err))
+    }
+
+    fn keep_alive_witnessed(
+        &self,
+        leases: Vec<LeaseId>,
+        witness: Option<Witness>,
+    ) -> ResponseFuture<Result<Vec<i64>, LeaseError>> {
+        self.write(|seen| seen.witnesses.push(witness));
+        self.keep_alive_all(leases)
     }
 
     fn time_to_live(

@@ -14,7 +14,7 @@ use tenet_base::{LeaseId, Rng as _};
 use tenet_check::history::{
     self as h, Answer, Line, Operation, RangeAnswer, Refusal, Request, Watch,
 };
-use tenet_member::{AuthInfo, Pulled, Renewal, WatchSession};
+use tenet_member::{AuthInfo, Pulled, Renewal, WatchSession, Witness};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchProgressRequest, WatchRequest, WatchResponse};
@@ -57,6 +57,8 @@ struct Pending {
     operation: Operation,
     /// For a renewal: whether leadership was confirmed.
     confirmed: bool,
+    /// For a renewal: the follower that has forwarded it.
+    witness: Option<Witness>,
 }
 
 impl Clients {
@@ -184,6 +186,7 @@ impl Cluster {
             at,
             operation: operation.clone(),
             confirmed: false,
+            witness: None,
         };
         match &operation.request {
             Request::Range(range) if range.serializable => {
@@ -195,10 +198,13 @@ impl Cluster {
             }
             Request::KeepAlive(name) => {
                 // A follower forwards the renewal to the leader, or waits until it leads.
-                let leader = member.frontend().progress().leader();
+                let progress = member.frontend().progress();
+                let (leader, term) = (progress.leader(), progress.term());
                 let to = self.nodes.iter().position(|node| Some(node.id) == leader);
                 let to = to.unwrap_or(at);
                 if self.network.reach(at, to) {
+                    let member = self.nodes[at].id;
+                    pending.witness = (to != at).then_some(Witness { member, term });
                     pending.at = to;
                     self.renew(id, LeaseId(name.lease), pending);
                 }
@@ -235,9 +241,9 @@ impl Cluster {
             }
             Renewal::Unsure => {
                 pending.confirmed = true;
+                member.read_lease(id, lease, pending.witness);
                 self.clients.pending.insert(id, pending);
-                member.ask_read(id);
-                return self.collect(at);
+                return;
             }
         };
         let answer = h::LeaseAnswer {
