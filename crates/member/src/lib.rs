@@ -71,7 +71,7 @@ pub use etcd_directory::EtcdDirectory;
 pub use frontend::{Frontend, Limits, Write};
 pub use identity::{Identity, RequestIds};
 pub use keeper::{Abandoned, JobResult, Keeper, KeeperError, StoreJob};
-pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal};
+pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal, Renewers};
 pub use log_writer::{LogInput, LogOutputs, LogWriter};
 pub use messages::{Awaited, Committed, Input, LogAppend, Notice, Outputs, Witness};
 pub use own_proposals::OwnProposals;

@@ -85,7 +85,7 @@ impl Node {
         // As in etcd, the header is taken before the renewal.
         let header = self.header();
         let ids: Vec<LeaseId> = requests.iter().map(|request| LeaseId(request.id)).collect();
-        self.check_lease_rights(|| Some(ids.clone()), who, Access::Write)
+        self.check_lease_rights(Some(&ids), who, Access::Write)
             .await?;
         let ttls = self.renew_all(&ids).await?;
         let responses = ids
@@ -236,7 +236,7 @@ impl Node {
     ) -> Result<LeaseTimeToLiveResponse, ApiError> {
         let (id, keys) = (LeaseId(request.id), request.keys);
         if keys {
-            self.check_lease_rights(|| Some(vec![id]), who, Access::Read)
+            self.check_lease_rights(Some(&[id]), who, Access::Read)
                 .await?;
         }
         loop {
@@ -339,7 +339,7 @@ impl Node {
     /// # Errors
     /// If the user may not read all keys of all leases.
     pub async fn lease_leases(&self, who: &AuthInfo) -> Result<LeaseLeasesResponse, ApiError> {
-        self.check_lease_rights(|| None, who, Access::Read).await?;
+        self.check_lease_rights(None, who, Access::Read).await?;
         let node = self.clone();
         let sort = move || node.lessor().by_deadline();
         let leases = self.cold_reads().run(sort).await?;
@@ -356,16 +356,30 @@ impl Node {
     /// enabled. Only the applier knows the keys.
     async fn check_lease_rights(
         &self,
-        leases: impl FnOnce() -> Option<Vec<LeaseId>>,
+        leases: Option<&[LeaseId]>,
         who: &AuthInfo,
         access: Access,
     ) -> Result<(), ApiError> {
-        if !self.views().load().cluster.auth.is_enabled() {
+        if self.has_known_rights(leases, who, access)? {
             return Ok(());
         }
-        let (leases, who) = (leases(), who.clone());
+        let (leases, who) = (leases.map(Vec::from), who.clone());
         let ask = |waiter| ApplyInput::LeaseRights(leases, who, access, waiter);
         self.ask_applier(ask).await.map(drop)
+    }
+
+    /// Whether the applier need not be asked for these rights. It may be busy for longer than a lease lasts.
+    fn has_known_rights(
+        &self,
+        leases: Option<&[LeaseId]>,
+        who: &AuthInfo,
+        access: Access,
+    ) -> Result<bool, ApiError> {
+        let auth = &self.views().load().cluster.auth;
+        let who = who.requester(auth)?;
+        let may_renew = |leases| self.lessor().renewers().permit(leases, who, auth);
+        Ok(auth.check_root(who).is_ok()
+            || (access == Access::Write && leases.is_some_and(may_renew)))
     }
 
     /// The metrics of leases.

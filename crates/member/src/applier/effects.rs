@@ -17,7 +17,13 @@ impl<W: Waiter> Applier<W> {
         access: Access,
     ) -> Result<(), ApiError> {
         let requester = who.requester(self.state.auth())?;
-        self.state.check_lease_rights(leases, requester, access)
+        self.state.check_lease_rights(leases, requester, access)?;
+        if let (Some(leases), Access::Write) = (leases, access) {
+            self.lessor
+                .renewers()
+                .passed(leases, requester.user, &self.state);
+        }
+        Ok(())
     }
 
     pub(super) fn update_lessor(
@@ -25,6 +31,7 @@ impl<W: Waiter> Applier<W> {
         request: &InternalRaftRequest,
         result: &Result<Response, ApiError>,
     ) {
+        self.lessor.renewers().applied(request, result, &self.state);
         let retries = &mut self.lease_retries;
         match result {
             Ok(Response::LeaseGrant(grant)) => self.lessor.granted(LeaseId(grant.id), grant.ttl),

@@ -16,6 +16,7 @@
 //! and has not renewed it since; a renewal that was acknowledged survives a restart (see
 //! [`CheckpointState`]); time never goes back.
 
+use super::renewers::Renewers;
 use super::table::{CheckpointState, Phase, Table, Timed};
 use super::waits::{Cause, Waits};
 use crate::identity::RequestIds;
@@ -106,6 +107,7 @@ pub struct Lessor<W> {
     progress: Arc<Progress>,
     ids: Arc<RequestIds>,
     counts: LeaseCounts,
+    renewers: Renewers,
     inner: Mutex<Inner<W>>,
 }
 
@@ -162,6 +164,7 @@ impl<W> Lessor<W> {
                 expired: Counter::new(),
                 ttl_s: Histogram::new(&TTL_SECONDS),
             },
+            renewers: Renewers::default(),
             inner: Mutex::new(Inner {
                 table,
                 waits: Waits::new(),
@@ -181,6 +184,7 @@ impl<W> Lessor<W> {
     /// Replaces all leases by those of a snapshot. This member does not lead, so no proposals are
     /// under way.
     pub(crate) fn replace(&self, leases: impl IntoIterator<Item = (LeaseId, i64, i64)>) {
+        self.renewers.clear();
         let mut inner = self.lock();
         let mut table = Table::new(inner.now_ms);
         for (id, ttl_s, remaining_s) in leases {
@@ -203,6 +207,11 @@ impl<W> Lessor<W> {
     /// The metrics of leases.
     pub fn counts(&self) -> &LeaseCounts {
         &self.counts
+    }
+
+    /// The users that are known to have the rights for leases.
+    pub fn renewers(&self) -> &Renewers {
+        &self.renewers
     }
 
     /// The number of leases.

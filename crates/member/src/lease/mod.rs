@@ -5,10 +5,12 @@
 //! has passed.
 
 mod lessor;
+mod renewers;
 mod table;
 mod unapplied;
 mod waits;
 mod wheel;
 
 pub use lessor::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal};
+pub use renewers::Renewers;
 pub(crate) use unapplied::UnappliedLeases;
