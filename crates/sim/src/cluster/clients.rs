@@ -40,6 +40,8 @@ struct Following {
 pub(super) struct Clients {
     pub(super) lines: Vec<Line>,
     pending: BTreeMap<u64, Pending>,
+    /// A lease whose grant or revoke was acknowledged since the last request.
+    just_changed: Option<i64>,
     following: Vec<Following>,
     /// Watches whose member is down.
     stranded: Vec<Watch>,
@@ -91,6 +93,10 @@ impl Cluster {
             return;
         }
         let id = self.clients.next();
+        // This is when a leader that is behind, or was replaced, would give a wrong response.
+        if let Some(lease) = self.clients.just_changed.take() {
+            return self.ask_for(at, id, Request::KeepAlive(h::LeaseName { lease }));
+        }
         let request = match self.rng.below(20) {
             0..=5 => Request::Range(h::Range {
                 serializable: self.rng.below(3) == 0,
@@ -294,6 +300,9 @@ impl Cluster {
                 op.answer = Some(answer_of(response));
                 if let Some(Answer::Grant(grant)) = &op.answer {
                     self.clients.leases.push(grant.lease);
+                    self.clients.just_changed = Some(grant.lease);
+                } else if let Request::Revoke(name) = &op.request {
+                    self.clients.just_changed = Some(name.lease);
                 }
             }
             Ok(None) => self.read(at, &mut op),
