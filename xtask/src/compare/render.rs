@@ -201,6 +201,7 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         scenario if scenario.starts_with("Go clients") => &[P50, P99],
         scenario if scenario.contains("is revoked") => &[REVOKE, P999, SLOWEST],
         scenario if scenario.contains("leases end") => &[GONE, P99, P999, SLOWEST],
+        scenario if scenario.ends_with("beside a delete") => &[SLOWEST],
         scenario if scenario.contains("kept alive") => &[LOST, CPU, P99],
         scenario if scenario.contains("apart: put") => &[P50],
         scenario if scenario.contains("apart: get") => &[P50, P99, CPU],
