@@ -12,7 +12,6 @@ use crate::select::{Selected, Selection};
 use crate::{MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
-use std::convert::Infallible;
 use std::ops::ControlFlow;
 use tenet_base::limits::{RANGE_PIECE_BYTES, RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
@@ -131,14 +130,17 @@ impl<R: Records> Reader<'_, R> {
         head.map(|entry| self.read(&entry)).transpose()
     }
 
-    /// The live keys of a range.
-    pub(crate) fn keys(&self, range: KeyRange<'_>) -> Vec<Bytes> {
+    /// The first live keys of a range.
+    pub(crate) fn keys(&self, range: KeyRange<'_>, limit: usize) -> Vec<Bytes> {
         let mut keys = Vec::new();
-        let ControlFlow::Continue(()) = self.tree.visit(range, self.revision, |key, entry| {
+        let _ = self.tree.visit(range, self.revision, |key, entry| {
+            if keys.len() == limit {
+                return ControlFlow::Break(());
+            }
             if !entry.tombstone {
                 keys.push(Bytes::copy_from_slice(key));
             }
-            ControlFlow::<Infallible>::Continue(())
+            ControlFlow::Continue(())
         });
         keys
     }

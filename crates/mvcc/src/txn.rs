@@ -224,7 +224,13 @@ impl<'a> WriteTxn<'a> {
     /// a single zero byte means to the end.
     #[must_use]
     pub fn keys(&self, key: &[u8], range_end: &[u8]) -> Vec<Bytes> {
-        self.reader().keys(KeyRange::new(key, range_end))
+        self.first_keys(key, range_end, usize::MAX)
+    }
+
+    /// At most `limit` of them.
+    #[must_use]
+    pub fn first_keys(&self, key: &[u8], range_end: &[u8], limit: usize) -> Vec<Bytes> {
+        self.reader().keys(KeyRange::new(key, range_end), limit)
     }
 
     /// Whether anything was written.

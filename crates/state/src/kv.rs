@@ -13,6 +13,9 @@ use tenet_proto::etcdserverpb::{
 };
 use tenet_proto::mvccpb::KeyValue;
 
+/// Keys of a range that are listed and then deleted. Their copies and leaves stay in the processor's cache.
+const DELETED_TOGETHER: usize = if cfg!(test) { 2 } else { 1_024 };
+
 /// What is made of the key-values that only the response needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Returned {
@@ -129,9 +132,7 @@ impl<'a> Writer<'a> {
         let deleted = if request.range_end.is_empty() {
             i64::from(self.delete(&request.key))
         } else {
-            let keys = self.txn.keys(&request.key, &request.range_end);
-            self.delete_all(&keys);
-            keys.len() as i64
+            self.delete_from(request.key.clone(), &request.range_end) as i64
         };
         DeleteRangeResponse {
             header: self.header(),
@@ -150,12 +151,27 @@ impl<'a> Writer<'a> {
     /// Deletes the keys of a lease that is being revoked.
     pub(crate) fn delete_leased(&mut self, keys: &[Bytes]) {
         self.counts.deletes += keys.len() as u64;
-        self.delete_all(keys);
+        self.leases.detach(&mut self.txn.delete_all_live(keys));
     }
 
-    /// Deletes live keys and detaches them from their leases.
-    fn delete_all(&mut self, keys: &[Bytes]) {
-        self.leases.detach(&mut self.txn.delete_all_live(keys));
+    /// Deletes the keys of a range and detaches them from their leases. Returns their number.
+    fn delete_from(&mut self, mut from: Bytes, range_end: &[u8]) -> usize {
+        let (mut count, mut superseded) = (0, Vec::new());
+        loop {
+            let keys = self.txn.first_keys(&from, range_end, DELETED_TOGETHER);
+            let revs = self.txn.delete_all_live(&keys);
+            if self.leases.has_keys() {
+                superseded.extend(revs);
+            }
+            count += keys.len();
+            match keys.get(DELETED_TOGETHER - 1) {
+                Some(last) => from = last.clone(),
+                None => break,
+            }
+        }
+        // All together, since they are detached in the order of their revisions.
+        self.leases.detach(&mut superseded);
+        count
     }
 
     /// Runs a range that was checked. If no client awaits the response, only its header is made.

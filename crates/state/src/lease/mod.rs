@@ -188,6 +188,11 @@ impl Leases {
         Ok(self.attachments.of(id, &keys.runs).to_vec())
     }
 
+    #[inline]
+    pub(crate) fn has_keys(&self) -> bool {
+        !self.attachments.is_empty()
+    }
+
     /// Whether [`Leases::prefetch`] is worth its time.
     pub(crate) fn has_many_keys(&self) -> bool {
         self.attachments.are_many()
@@ -226,7 +231,7 @@ impl Leases {
     #[inline]
     fn detach_except_from(&mut self, superseded: &mut [Rev], kept: LeaseId) -> bool {
         // The common case: no key has a lease.
-        if self.attachments.is_empty() {
+        if !self.has_keys() {
             return false;
         }
         superseded.sort_unstable();
