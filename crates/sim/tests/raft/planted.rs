@@ -42,6 +42,10 @@ fn every_known_bug_is_found_and_every_checker_finds_one() {
             "{bug:?}: median {} ({found} of {SEARCHES} searches) {by:?}",
             needed[needed.len() / 2]
         );
+        // The check of each read's quorum finds it long before a read is stale.
+        if bug == KnownBug::ReusedReadIds {
+            assert!(needed[needed.len() / 2] <= 10, "{bug:?}: {needed:?}");
+        }
         if found == 0 {
             missed.push(bug);
         }
