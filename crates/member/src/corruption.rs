@@ -8,8 +8,8 @@
 //! there must be no false one.
 //!
 //! Only hashes that begin at the same compaction can be compared. A member that does not answer does
-//! not differ. A difference between compactions counts once two checks in a row have seen it: while a
-//! member is about to compact, its hash may be taken in another way.
+//! not differ. Nor does one that has yet to apply a compaction ([`is_behind`]). It may do so between two
+//! questions, so a difference between compactions counts once two checks in a row have seen it.
 
 use std::collections::BTreeMap;
 use tenet_base::{MemberId, Revision};
@@ -85,6 +85,13 @@ pub fn compare_all(
         };
         Some((*id, why))
     })
+}
+
+/// Whether a member with this hash of its newest revision has not applied the compaction at `revision`. Its hash
+/// of that revision then proves no difference: see [`OwnHash::compacting`].
+#[must_use]
+pub fn is_behind(newest: &HashKv, revision: Revision) -> bool {
+    newest.compact_revision < revision.get()
 }
 
 /// What the hashes of one compaction show.

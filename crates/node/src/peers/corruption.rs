@@ -169,7 +169,7 @@ async fn compare_compactions(peers: &Peers, check: &mut CompactionCheck) -> usiz
         let Ok(own) = hash_at(node, revision).await else {
             continue;
         };
-        let others = ask_peers(node, &peers.client, revision).await;
+        let others = ask_compacted_peers(peers, &own).await;
         let (wrong, is_certain) = match check.judge(revision, (local, &own), &others) {
             Verdict::Unknown => continue,
             Verdict::Equal => {
@@ -199,6 +199,24 @@ async fn compare_compactions(peers: &Peers, check: &mut CompactionCheck) -> usiz
         return at + 1;
     }
     count
+}
+
+/// Gets the peers' hashes of a compaction. If one differs, those of peers that have not applied it are left out.
+async fn ask_compacted_peers(peers: &Peers, own: &HashKv) -> Vec<(MemberId, Option<HashKv>)> {
+    let ask = |revision| ask_peers(&peers.node, &peers.client, revision);
+    let mut others = ask(own.hash_revision).await;
+    let differs =
+        |other: HashKv| other.compact_revision == own.compact_revision && other.hash != own.hash;
+    if others.iter().filter_map(|(_, hash)| *hash).any(differs) {
+        let mut behind = ask(Revision(0)).await;
+        behind.retain(|(_, newest)| {
+            newest.is_some_and(|newest| corruption::is_behind(&newest, own.hash_revision))
+        });
+        for (id, hash) in &mut others {
+            hash.take_if(|_| behind.iter().any(|(other, _)| other == id));
+        }
+    }
+    others
 }
 
 async fn raise_alarm(node: &Node, member: MemberId) {

@@ -9,7 +9,7 @@
 use super::Cluster;
 use tenet_base::world::SplitMix64;
 use tenet_base::{MemberId, Revision, Rng as _, Term};
-use tenet_member::corruption::{CompactionCheck, HashKv, OwnHash, Verdict, compare_all};
+use tenet_member::corruption::{CompactionCheck, HashKv, OwnHash, Verdict, compare_all, is_behind};
 use tenet_member::next_version;
 use tenet_proto::etcdserverpb::HashKvRequest;
 use tenet_state::{Authorized, Version};
@@ -210,7 +210,13 @@ impl Cluster {
         let peers = self.peers_of(round.leader);
         let asked = |id: &MemberId| round.peers.iter().any(|(other, _)| other == id);
         if let Some((id, at)) = peers.iter().find(|(id, _)| !asked(id)) {
-            let hash = at.and_then(|at| self.hash_at(at, round.revision));
+            let ask = |revision| at.and_then(|at| self.hash_at(at, revision));
+            let mut hash = ask(round.revision);
+            hash.take_if(|hash| {
+                round.what == What::Compaction
+                    && hash.hash != round.own.asked.hash
+                    && ask(Revision(0)).is_some_and(|newest| is_behind(&newest, round.revision))
+            });
             let applied = at.and_then(|at| self.nodes[at].member.as_ref());
             let applied = applied.map_or(0, |member| member.state().applied().0.get());
             round.applied = round.applied.max(applied);

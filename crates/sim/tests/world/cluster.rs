@@ -74,6 +74,10 @@ fn what_was_found_once_does_not_come_again() {
             20_261_220_000_050,
             "an older member was started in place of another after an upgrade",
         ),
+        (
+            70_000_001_532,
+            "a member that was behind a compaction was called corrupt",
+        ),
     ] {
         let run = play(seed);
         let found = run.violations.join("\n");
