@@ -91,7 +91,8 @@ pub fn compare_all(
 /// of that revision then proves no difference: see [`OwnHash::compacting`].
 #[must_use]
 pub fn is_behind(newest: &HashKv, revision: Revision) -> bool {
-    newest.compact_revision < revision.get()
+    // After a compaction at revision 0, a question for the newest hash gets the hash of that, as in etcd.
+    newest.hash_revision >= revision && newest.compact_revision < revision.get()
 }
 
 /// What the hashes of one compaction show.
@@ -277,5 +278,16 @@ mod tests {
         let changed = hash(8, 10, 5);
         let found = compare_all(LEADER, &before, &changed, &[]);
         assert_eq!(found.map(|(id, _)| id), Some(LEADER));
+    }
+
+    #[test]
+    fn only_a_hash_of_the_newest_revision_shows_that_a_member_is_behind() {
+        assert!(is_behind(&hash(1, 10, 9), AT));
+        assert!(!is_behind(&hash(1, 10, 10), AT));
+        let of_compaction_at_0 = HashKv {
+            hash_revision: Revision(0),
+            ..hash(1, 10, -1)
+        };
+        assert!(!is_behind(&of_compaction_at_0, AT));
     }
 }
