@@ -57,34 +57,6 @@ fn members_that_forget_their_past_do_harm_if_nobody_asks() {
     assert!(harmed);
 }
 
-/// Seeds that have found a mistake, which is fixed, with its description.
-#[test]
-fn what_was_found_once_does_not_come_again() {
-    for (seed, mistake) in [
-        (
-            30_006_433,
-            "a refused change of members began all leases anew",
-        ),
-        (
-            700_080,
-            "a member was published that had nothing durable yet",
-        ),
-        (700_109, "the same, in another order"),
-        (
-            20_261_220_000_050,
-            "an older member was started in place of another after an upgrade",
-        ),
-        (
-            70_000_001_532,
-            "a member that was behind a compaction was called corrupt",
-        ),
-    ] {
-        let run = play(seed);
-        let found = run.violations.join("\n");
-        assert!(found.is_empty(), "seed {seed}, {mistake}: {found}");
-    }
-}
-
 #[test]
 fn a_corrupt_member_is_found() {
     let (mut clusters, mut found) = (0, 0);

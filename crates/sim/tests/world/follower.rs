@@ -38,6 +38,20 @@ fn message(options: &Options, msg_type: MessageType, commit: u64) -> Message {
     }
 }
 
+/// The message that brings that entry.
+fn first_entry(options: &Options, commit: u64) -> Message {
+    Message {
+        log_term: 1,
+        index: 2,
+        entries: vec![Entry {
+            term: 2,
+            index: 3,
+            ..Entry::default()
+        }],
+        ..message(options, MessageType::App, commit)
+    }
+}
+
 /// The commit index on disk may be old, so a restarted member may have an old list of members. It
 /// must not use that to tell another member that it is new.
 #[test]
@@ -48,16 +62,7 @@ fn a_restarted_member_names_the_members_once_it_is_as_new_as_before() {
     member.take_part();
     member.settle(&mut disk, &mut rng);
     assert_eq!(member.frontend().known_members().len(), 2);
-    member.deliver(Message {
-        log_term: 1,
-        index: 2,
-        entries: vec![Entry {
-            term: 2,
-            index: 3,
-            ..Entry::default()
-        }],
-        ..message(&options, MessageType::App, 2)
-    });
+    member.deliver(first_entry(&options, 2));
     member.settle(&mut disk, &mut rng);
     member.deliver(message(&options, MessageType::Heartbeat, 3));
     member.settle(&mut disk, &mut rng);
@@ -72,4 +77,29 @@ fn a_restarted_member_names_the_members_once_it_is_as_new_as_before() {
     member.deliver(message(&options, MessageType::Heartbeat, 3));
     member.settle(&mut disk, &mut rng);
     assert_eq!(member.frontend().known_members().len(), 2);
+}
+
+/// A member that is known to the others, and has only its founding entries after a loss of power, would be
+/// rejected as one that lost its disk.
+#[test]
+fn a_member_is_published_only_once_it_has_an_entry_of_a_leader() {
+    let options = founders();
+    let (mut disk, mut rng) = (new_disk(1), SplitMix64::new(1));
+    let mut member = SimMember::start(&mut disk, &options, ClientResults::default()).unwrap();
+    member.take_part();
+    let mut proposes_after = |message| {
+        member.deliver(message);
+        member.tick();
+        member.settle(&mut disk, &mut rng);
+        let mut sent = member.take_messages().into_iter();
+        sent.any(|sent| sent.msg_type == MessageType::Prop as i32)
+    };
+    for _ in 0..100 {
+        assert!(!proposes_after(message(
+            &options,
+            MessageType::Heartbeat,
+            2
+        )));
+    }
+    assert!(proposes_after(first_entry(&options, 3)));
 }

@@ -11,6 +11,8 @@ use tenet_base::world::SplitMix64;
 use tenet_base::{LeaseId, Rng, limits};
 use tenet_member::{Renewal, Write};
 use tenet_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest};
+use tenet_proto::prost::Message as _;
+use tenet_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message, MessageType};
 use tenet_sim::disk::{SimDisk, Survival};
 use tenet_sim::member::{ClientResults, SimMember};
 
@@ -383,4 +385,37 @@ fn a_put_waits_behind_one_batch_of_a_storm_at_most() {
         world.settle();
     }
     assert!(puts >= 50);
+}
+
+/// Such a change leaves an empty entry, like the one that begins a term.
+#[test]
+fn a_rejected_change_of_members_does_not_extend_leases() {
+    let mut world = World::new(1);
+    let grant = Write::LeaseGrant(LeaseGrantRequest { ttl: 10, id: 1 });
+    world.member.write(1, grant).expect("admitted");
+    world.pass(2_500);
+    let remaining_s = world.member.remaining_s(LeaseId(1)).expect("granted");
+    let before = world.member.state().applied().0;
+    let change = ConfChange {
+        change_type: ConfChangeType::RemoveNode.into(),
+        node_id: 7,
+        ..ConfChange::default()
+    };
+    let entry = Entry {
+        entry_type: EntryType::ConfChange.into(),
+        data: change.encode_to_vec().into(),
+        ..Entry::default()
+    };
+    // Only one change may be under way. One of the leader's own would wait, a forwarded one does not.
+    world.member.deliver(Message {
+        msg_type: MessageType::Prop.into(),
+        to: world.member.frontend().progress().leader().unwrap().get(),
+        from: 7,
+        entries: vec![entry; 2],
+        ..Message::default()
+    });
+    world.settle();
+    world.tick();
+    assert_eq!(world.member.state().applied().0, before.next().next());
+    assert_eq!(world.member.remaining_s(LeaseId(1)), Some(remaining_s));
 }
