@@ -42,7 +42,8 @@ impl<W: Waiter> Applier<W> {
             }
             Ok(Response::LeaseCheckpoint(_)) => {
                 if let Some(checkpoint) = &request.lease_checkpoint {
-                    self.lessor.checkpointed(checkpoint, retries);
+                    let id = request.header.as_ref().map_or(0, |header| header.id);
+                    self.lessor.checkpointed(id, checkpoint, retries);
                 }
             }
             // As in etcd, a grant that exceeds the quota returns an error, but the lease exists.

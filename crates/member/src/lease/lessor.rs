@@ -23,7 +23,7 @@ use crate::identity::RequestIds;
 use crate::messages::Input;
 use crate::progress::Progress;
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tenet_base::counters::{Counter, Histogram, doubling};
 use tenet_base::{LeaseId, MemberId, Term, limits};
@@ -133,6 +133,9 @@ struct Inner<W> {
     checkpoints: Vec<LeaseCheckpoint>,
     /// Checkpoints to propose that reset earlier ones.
     resets: Vec<LeaseCheckpoint>,
+    /// Leases whose reset has timed out, with a request id of that moment. An earlier reset may still be applied,
+    /// but proves nothing: a checkpoint may follow it in the log.
+    given_up: BTreeMap<LeaseId, u64>,
 }
 
 impl<W> Lessor<W> {
@@ -177,6 +180,7 @@ impl<W> Lessor<W> {
                 proposed_count: 0,
                 checkpoints: Vec::new(),
                 resets: Vec::new(),
+                given_up: BTreeMap::new(),
             }),
         }
     }
@@ -194,14 +198,7 @@ impl<W> Lessor<W> {
             });
         }
         inner.table = table;
-        inner.led = None;
-        inner.begins = false;
-        inner.fresh.clear();
-        inner.due.clear();
-        inner.proposed.clear();
-        inner.proposed_count = 0;
-        inner.checkpoints.clear();
-        inner.resets.clear();
+        inner.forget_term();
     }
 
     /// The metrics of leases.
@@ -405,6 +402,7 @@ impl<W> Lessor<W> {
             return;
         };
         self.counts.revoked.add(1);
+        inner.given_up.remove(&id);
         if matches!(lease.phase, Phase::Proposed { .. }) {
             inner.proposed_count -= 1;
         }
@@ -412,16 +410,27 @@ impl<W> Lessor<W> {
     }
 
     /// A checkpoint was applied.
-    pub(crate) fn checkpointed(&self, request: &LeaseCheckpointRequest, retries: &mut Vec<W>) {
+    pub(crate) fn checkpointed(
+        &self,
+        request_id: u64,
+        request: &LeaseCheckpointRequest,
+        retries: &mut Vec<W>,
+    ) {
         let mut inner = self.lock();
+        let inner = &mut *inner;
         for checkpoint in &request.checkpoints {
             let id = LeaseId(checkpoint.id);
             let Some(lease) = inner.table.get_mut(id) else {
                 continue;
             };
             lease.remaining_s = checkpoint.remaining_ttl;
+            let is_awaited = inner
+                .given_up
+                .get(&id)
+                .is_none_or(|last| request_id > *last);
             match (checkpoint.remaining_ttl, lease.checkpoint) {
-                (0, CheckpointState::Resetting) => {
+                (0, CheckpointState::Resetting) if is_awaited => {
+                    inner.given_up.remove(&id);
                     lease.checkpoint = CheckpointState::Clean;
                     inner.waits.take_lease(id, retries);
                 }
@@ -451,6 +460,8 @@ impl<W> Lessor<W> {
                 && lease.checkpoint == CheckpointState::Resetting
             {
                 lease.checkpoint = CheckpointState::Active;
+                inner.resets.retain(|reset| reset.id != id.get());
+                inner.given_up.insert(id, self.ids.next());
             }
         }
         if self.led(&inner).is_none() {
@@ -616,7 +627,7 @@ impl<W> Inner<W> {
     }
 
     /// Drops everything that is only valid for the leader of a term.
-    fn step_down(&mut self, retries: &mut Vec<W>) {
+    fn forget_term(&mut self) {
         self.led = None;
         self.begins = false;
         self.fresh.clear();
@@ -625,6 +636,12 @@ impl<W> Inner<W> {
         self.proposed_count = 0;
         self.checkpoints.clear();
         self.resets.clear();
+        self.given_up.clear();
+    }
+
+    /// The same, and stops the clocks of all leases.
+    fn step_down(&mut self, retries: &mut Vec<W>) {
+        self.forget_term();
         for lease in self.table.iter_mut() {
             lease.phase = Phase::Fresh;
             lease.checkpoint = match lease.remaining_s {

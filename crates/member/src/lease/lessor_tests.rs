@@ -79,7 +79,20 @@ fn left_s(lessor: &TestLessor, id: i64, now_ms: u64) -> i64 {
 fn checkpoint(lessor: &TestLessor, id: i64, remaining_ttl: i64) -> Vec<&'static str> {
     let mut retries = Vec::new();
     let checkpoints = vec![LeaseCheckpoint { id, remaining_ttl }];
-    lessor.checkpointed(&LeaseCheckpointRequest { checkpoints }, &mut retries);
+    let request = LeaseCheckpointRequest { checkpoints };
+    lessor.checkpointed(lessor.ids.next(), &request, &mut retries);
+    retries
+}
+
+/// Applies a batch of one entry with checkpoints. Returns the same.
+fn apply(lessor: &TestLessor, batch: Option<Input<&'static str>>) -> Vec<&'static str> {
+    let Some(Input::ProposeInTerm { data, .. }) = batch else {
+        panic!("not a proposal: {batch:?}")
+    };
+    let request = InternalRaftRequest::decode(data[0].clone()).unwrap();
+    let mut retries = Vec::new();
+    let id = request.header.unwrap().id;
+    lessor.checkpointed(id, &request.lease_checkpoint.unwrap(), &mut retries);
     retries
 }
 
@@ -330,4 +343,22 @@ fn waiters_are_limited_and_returned_at_the_stop() {
     assert_eq!(renew(&lessor, 1, 0), refused);
     assert_eq!(lessor.stop().len(), limits::LEASE_WAITS_MAX);
     assert_eq!(renew(&lessor, 1, 0), WAITS);
+}
+
+#[test]
+fn a_slow_reset_does_not_count_for_a_later_checkpoint() {
+    let (lessor, _) = leading(&[(1, 20, 10)]);
+    let urgent = Renewal::Waits { urgent: true };
+    assert_eq!(renew(&lessor, 1, 0), urgent);
+    let slow = lessor.batch();
+    let (checkpoint, timed_out) = lessor.advance(11_000);
+    assert_eq!(timed_out, [("client", ApiError::Timeout)]);
+    assert_eq!(renew(&lessor, 1, 11_000), urgent);
+    let reset = lessor.batch();
+    // A restart after either of these could give 9 seconds.
+    for early in [slow, checkpoint] {
+        assert_eq!(apply(&lessor, early), [""; 0]);
+    }
+    assert_eq!(apply(&lessor, reset), ["client"]);
+    assert_eq!(renew(&lessor, 1, 11_000), Renewal::Renewed(20));
 }
