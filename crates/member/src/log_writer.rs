@@ -91,6 +91,8 @@ pub struct LogWriter {
     /// The next batch.
     batch: Batch,
     truncation: Option<(Position, Index)>,
+    /// The last truncation. Its record has raised the commit index, which appends that waited do not know.
+    truncated: Index,
     in_flight: Option<InFlight>,
     next_token: u64,
     failed: bool,
@@ -115,6 +117,7 @@ impl LogWriter {
             waiting: VecDeque::new(),
             batch: Batch::default(),
             truncation: None,
+            truncated: Index::ZERO,
             in_flight: None,
             next_token: 0,
             failed: false,
@@ -258,8 +261,13 @@ impl LogWriter {
         if self.ends_segment_early() {
             self.wal.begin_next(&mut ops);
         }
-        let batch = std::mem::take(&mut self.batch);
+        let mut batch = std::mem::take(&mut self.batch);
+        if let Some(state) = &mut batch.hard_state {
+            state.commit = state.commit.max(self.truncated.get());
+        }
         if let (Some(position), Some(state)) = (&batch.position, &batch.hard_state) {
+            // The snapshot has replaced the store of a flush that is not recorded yet.
+            self.truncation = None;
             self.wal.install(position, state, &mut ops);
             self.wal
                 .save(batch.hard_state.as_ref(), &batch.entries, &mut ops);
@@ -274,6 +282,7 @@ impl LogWriter {
         }
         if let Some((position, release_through)) = self.truncation.take() {
             self.wal.save_position(&position, &mut ops);
+            self.truncated = position.index;
             let (release_through, keep) = if self.low {
                 (position.index, 1)
             } else {

@@ -3,4 +3,5 @@
 mod acknowledgement;
 mod background;
 mod driver;
+mod truncation;
 mod unread;
