@@ -436,8 +436,7 @@ fn restart<W: Waiter>(
             conf_state: Some(state.conf_state().clone()),
         };
         opened.writer.save_position(&position, &mut opened.repair);
-        opened.hard_state.commit = opened.hard_state.commit.max(index.get());
-        opened.hard_state.term = opened.hard_state.term.max(term.get());
+        opened.hard_state = opened.writer.hard_state();
         opened.entries.clear();
     }
     if options.force_new_cluster {

@@ -297,12 +297,17 @@ impl WalWriter {
 
     /// Appends a snapshot record with a sync: the state machine is durable elsewhere at `position`.
     /// If that is ahead of the log, the log continues after it. The snapshot's index counts as
-    /// committed.
+    /// committed, and its term as begun.
     ///
     /// # Panics
     /// If the position contradicts the log.
     pub fn save_position(&mut self, position: &Position, ops: &mut Vec<DiskOp>) {
-        self.save_position_with(position, self.state, ops);
+        let mut state = self.state;
+        if position.term.get() > state.term {
+            // A vote in that term would have been durable before it was sent.
+            (state.term, state.vote) = (position.term.get(), 0);
+        }
+        self.save_position_with(position, state, ops);
     }
 
     /// Like [`WalWriter::save_position`], for a snapshot received from another member, with the
