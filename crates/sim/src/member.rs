@@ -5,7 +5,7 @@
 //! of a server could. All results are kept for the checks.
 
 use crate::disk::{SECTOR_BYTES, SimDisk};
-use crate::sent_state::SentState;
+pub use crate::sent_state::SentState;
 use bytes::Bytes;
 use std::sync::{Arc, Mutex};
 use tenet_base::disk::{
@@ -70,8 +70,8 @@ impl Waiter for Client {
 }
 
 /// The lowest bit of a token says which actor a submission belongs to.
-const LOG: u64 = 0;
-const STORE: u64 = 1;
+pub(crate) const LOG: u64 = 0;
+pub(crate) const STORE: u64 = 1;
 
 /// The disk as seen by one of the two actors that write.
 struct ActorDisk<'a> {
@@ -127,6 +127,8 @@ pub struct SimMember {
     /// Bytes that the scrub has checked, and the damage that it found.
     scrubbed: (u64, Vec<Damage>),
     maintenance_left: bool,
+    /// The applier takes no step before this time.
+    busy_until_ms: u64,
     /// Messages for other members.
     outbox: Vec<Message>,
     exports: Exports,
@@ -209,6 +211,7 @@ impl SimMember {
             given_up: 0,
             scrubbed: (0, Vec::new()),
             maintenance_left: false,
+            busy_until_ms: 0,
             outbox: Vec::new(),
             exports: Exports::default(),
             drafts: MemoryDrafts::default(),
@@ -315,7 +318,7 @@ impl SimMember {
     ///
     /// # Errors
     /// If its content is rejected.
-    pub(crate) fn deliver_snapshot(
+    pub fn deliver_snapshot(
         &mut self,
         message: Message,
         sent: SentState,
@@ -344,7 +347,7 @@ impl SimMember {
     ///
     /// # Panics
     /// If one cannot be encoded.
-    pub(crate) fn take_snapshots(&mut self) -> Vec<(Message, SentState)> {
+    pub fn take_snapshots(&mut self) -> Vec<(Message, SentState)> {
         let exports = std::mem::take(&mut *self.exports.lock().expect("no holder panics"));
         let states = exports.into_iter().map(|(mut message, export)| {
             message.snapshot = Some(Box::new(Snapshot {
@@ -433,12 +436,18 @@ impl SimMember {
         }
     }
 
+    /// Keeps the applier busy for a time, as a long write does.
+    pub(crate) fn occupy_applier(&mut self, ms: u64) {
+        self.busy_until_ms = self.now_ms + ms;
+    }
+
     /// Runs one actor or one disk operation. Returns whether there was anything to do.
     pub fn step(&mut self, disk: &mut SimDisk, rng: &mut dyn Rng) -> bool {
         let ready = [
             !self.to_consensus.is_empty(),
             !self.to_log.is_empty(),
-            !self.to_applier.is_empty() || self.maintenance_left,
+            (!self.to_applier.is_empty() || self.maintenance_left)
+                && self.busy_until_ms <= self.now_ms,
             !self.to_keeper.is_empty(),
             disk.works(),
         ];

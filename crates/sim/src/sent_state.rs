@@ -12,7 +12,7 @@ const PIECE_BYTES: usize = 1_000;
 
 /// An encoded state.
 #[derive(Clone, Debug)]
-pub(crate) struct SentState {
+pub struct SentState {
     form: Form,
     bytes: Bytes,
 }

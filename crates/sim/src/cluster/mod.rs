@@ -10,6 +10,7 @@
 //! the recorded history is linearizable, no lease expired early, and no watch missed an event
 //! ([`tenet_check::history`]).
 
+mod aimed;
 mod clients;
 mod convergence;
 mod network;
@@ -96,6 +97,8 @@ struct Node {
     hangs_until: u64,
     /// A disk operation is going to fail, or has failed.
     disk_fails: bool,
+    /// The pieces of work that are left before an aimed fault stops it.
+    stops_after: Option<u64>,
     /// When it starts again, if it is down.
     starts_at: u64,
     state: NodeState,
@@ -164,6 +167,7 @@ impl Cluster {
                 paused_until: 0,
                 hangs_until: NEVER,
                 disk_fails: false,
+                stops_after: None,
                 starts_at: 0,
                 state: NodeState::Intact,
                 started_at: 0,
@@ -347,6 +351,8 @@ impl Cluster {
         self.look_at(at);
         if let Some(why) = ended {
             self.ended(at, &why);
+        } else if worked {
+            self.count_down(at);
         }
         worked
     }
@@ -433,6 +439,7 @@ impl Cluster {
             // The receiver was replaced meanwhile.
             return;
         }
+        self.aim(to, &message);
         if let Some(state) = state {
             let node = &mut self.nodes[to];
             let taken = match &mut node.member {

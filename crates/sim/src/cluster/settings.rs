@@ -73,6 +73,8 @@ pub struct Settings {
     flush: (u64, u64),
     /// Members are killed by disk failures.
     pub(super) disks_fail: bool,
+    /// Further faults hit members at delicate moments.
+    pub(super) aims_faults: bool,
     /// A known bug: members that start without data vote at once, without asking the others.
     pub trusts_newcomers: bool,
     /// A planted corruption: the hashes of the member at this position are wrong.
@@ -115,6 +117,7 @@ impl Settings {
             message_faults,
             flush,
             disks_fail,
+            aims_faults: SplitMix64::new(seed ^ 0xa13d).below(3) == 0,
             trusts_newcomers: false,
             corrupt: None,
             decides_version,

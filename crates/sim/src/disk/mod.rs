@@ -74,6 +74,8 @@ pub struct SimDisk {
     /// When the first operation of the queue completes.
     due_us: Option<u64>,
     hung: bool,
+    /// The lowest bit of the tokens that hang while others go on, and their submissions.
+    held: Option<(u64, VecDeque<Submission>)>,
     performed: u64,
     syncs: u64,
     faults: BTreeMap<u64, Fault>,
@@ -93,6 +95,7 @@ impl SimDisk {
             queue: VecDeque::new(),
             due_us: None,
             hung: false,
+            held: None,
             performed: 0,
             syncs: 0,
             faults: BTreeMap::new(),
@@ -211,10 +214,19 @@ impl SimDisk {
         self.hung = true;
     }
 
+    /// The same, only for the submissions whose tokens have this lowest bit.
+    pub(crate) fn hang_only(&mut self, bit: u64) {
+        self.resume();
+        self.trace.line(format_args!("hang {bit}"));
+        let (held, others) = self.queue.drain(..).partition(|one| one.token.0 & 1 == bit);
+        (self.held, self.queue) = (Some((bit, held)), others);
+    }
+
     /// Ends a hang.
     pub fn resume(&mut self) {
         self.trace.line(format_args!("resume"));
         self.hung = false;
+        self.queue.extend(self.held.take().unwrap_or_default().1);
     }
 
     /// Makes the operation fail that runs after `later` others.
@@ -293,7 +305,7 @@ impl SimDisk {
     fn abandon_queue(&mut self, survival: Survival, rng: &mut dyn Rng) {
         let in_work = self.queue.front_mut().and_then(|head| head.ops.pop_front());
         self.queue.clear();
-        (self.due_us, self.hung) = (None, false);
+        (self.due_us, self.hung, self.held) = (None, false, None);
         let syncs = |op: &DiskOp| matches!(op, DiskOp::SyncData { .. } | DiskOp::SyncDir { .. });
         if let Some(op) = in_work.filter(|op| !syncs(op))
             && (survival == Survival::Everything || rng.below(2) == 1)
@@ -388,7 +400,11 @@ impl SimDisk {
 
 impl Disk for SimDisk {
     fn submit(&mut self, token: Token, ops: Vec<DiskOp>) {
-        self.queue.push_back(Submission {
+        let queue = match &mut self.held {
+            Some((bit, held)) if token.0 & 1 == *bit => held,
+            _ => &mut self.queue,
+        };
+        queue.push_back(Submission {
             token,
             ops: ops.into(),
         });
