@@ -63,7 +63,10 @@ impl Leader {
 
     /// Handles an input, with a log writer and an applier that are done at once.
     fn run(&mut self, input: Input<Nobody>) {
-        let mut inputs = vec![input];
+        self.run_all(vec![input]);
+    }
+
+    fn run_all(&mut self, mut inputs: Vec<Input<Nobody>>) {
         while !inputs.is_empty() {
             let mut out = Outputs::default();
             self.actor.handle(&mut inputs, &mut out);
@@ -387,4 +390,31 @@ fn a_leader_drops_forwarded_writes_while_its_applier_is_far_behind() {
     assert!(!is_logged(&mut leader));
     handle(&mut leader, Input::Applied(Index(5)));
     assert!(is_logged(&mut leader));
+}
+
+/// Such as the revoke of a lease, which another leader may have renewed meanwhile.
+#[test]
+fn a_proposal_for_one_term_is_not_appended_in_another() {
+    for is_in_doubt in [false, true] {
+        let mut leader = Leader::sending();
+        let (term, before) = (leader.actor.raft.term(), leader.actor.applied);
+        let proposal = || Input::ProposeInTerm {
+            term,
+            data: vec!["revoke".into()],
+        };
+        let successor = Box::new(Message {
+            msg_type: MessageType::Heartbeat.into(),
+            from: LEARNER.get(),
+            to: LEADER.get(),
+            term: term.get() + 1,
+            ..Message::default()
+        });
+        let mut batch = vec![proposal(), Input::Peer(successor)];
+        batch.extend(is_in_doubt.then_some(Input::Unreachable(LEARNER)));
+        leader.run_all(batch);
+        leader.run(Input::Advance(100));
+        leader.run(proposal());
+        assert_eq!(leader.actor.raft.role(), Role::Leader);
+        assert_eq!(leader.actor.applied, before.next(), "only the empty entry");
+    }
 }

@@ -362,3 +362,31 @@ fn a_slow_reset_does_not_count_for_a_later_checkpoint() {
     assert_eq!(apply(&lessor, reset), ["client"]);
     assert_eq!(renew(&lessor, 1, 11_000), Renewal::Renewed(20));
 }
+
+#[test]
+fn no_checkpoint_follows_a_reset_that_is_awaited() {
+    let (lessor, _) = leading(&[(1, 10, 5)]);
+    assert_eq!(renew(&lessor, 1, 0), Renewal::Waits { urgent: true });
+    assert_eq!(decode(lessor.batch()), [Proposal::Checkpoint(vec![(1, 0)])]);
+    assert_eq!(proposals(&lessor, 6_000), []);
+}
+
+#[test]
+fn the_first_entry_of_an_earlier_term_does_not_wake_requests() {
+    let (lessor, progress) = idle(&[(1, 10, 0)], OPTIONS);
+    progress.set_leadership(TERM, MEMBER);
+    assert_eq!(renew(&lessor, 1, 0), WAITS);
+    let mut retries = Vec::new();
+    lessor.term_began(Term(2), &mut retries);
+    assert_eq!((retries.len(), renew(&lessor, 1, 0)), (0, WAITS));
+}
+
+#[test]
+fn a_revoke_is_not_repeated_for_a_lease_that_was_granted_again() {
+    let (lessor, _) = leading(&[(1, 2, 0)]);
+    assert_eq!(proposals(&lessor, 3_100), [Proposal::Revoke(1)]);
+    lessor.revoked(LeaseId(1), &mut Vec::new());
+    lessor.granted(LeaseId(1), 60);
+    assert_eq!(proposals(&lessor, 3_100 + REVOKE_RETRY_MS), []);
+    assert_eq!(renew(&lessor, 1, 10_000), Renewal::Renewed(60));
+}

@@ -1,6 +1,7 @@
 //! Tests the known renewers against the check of the state.
 
 use super::*;
+use crate::{LeaseOptions, Lessor, RequestIds};
 use tenet_base::world::SplitMix64;
 use tenet_base::{MemberId, Rng as _, Term};
 use tenet_proto::authpb::permission::Type;
@@ -183,4 +184,25 @@ fn nothing_is_kept_for_a_lease_that_does_not_exist() {
         .passed(&[LeaseId(1), LeaseId(2)], "ann", &member.state);
     member.apply("ann", |r| r.lease_revoke.get_or_insert_default().id = 1);
     assert!(member.renewers.0.lock().by_lease.is_empty());
+}
+
+/// It may have brought keys of other users.
+#[test]
+fn nobody_is_known_after_a_snapshot() {
+    let options = LeaseOptions {
+        extension_ms: 0,
+        request_ms: 0,
+        checkpoints: false,
+    };
+    let ids = RequestIds::new(MemberId(1), 0).into();
+    let lessor = Lessor::<()>::new(MemberId(1), options, Default::default(), ids, []);
+    let known = || lessor.renewers().0.lock().by_lease.len();
+    let mut member = Member::new();
+    member.grant(1);
+    lessor
+        .renewers()
+        .passed(&[LeaseId(1)], "ann", &member.state);
+    assert_eq!(known(), 1);
+    lessor.replace([(LeaseId(1), 2, 0)]);
+    assert_eq!(known(), 0);
 }

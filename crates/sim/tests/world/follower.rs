@@ -1,24 +1,13 @@
 //! Tests of a follower whose leader is simulated by the test.
 
-use crate::scene::{new_disk, options};
-use tenet_base::MemberId;
+use crate::scene::{founder_of, new_disk};
 use tenet_base::world::SplitMix64;
-use tenet_member::{Founder, Options};
+use tenet_base::{Index, MemberId, Term};
+use tenet_member::Options;
 use tenet_proto::raftpb::{Entry, Message, MessageType};
+use tenet_sim::disk::Survival;
 use tenet_sim::member::{ClientResults, SimMember};
 use tenet_state::bootstrap_member_id;
-
-fn founders() -> Options {
-    let founder = |n: u64| Founder {
-        name: format!("m{n}"),
-        peer_urls: vec![format!("http://m{n}:2380")],
-    };
-    Options {
-        name: "m0".to_owned(),
-        initial_cluster: (0..2).map(founder).collect(),
-        ..options()
-    }
-}
 
 fn id(options: &Options, at: usize) -> MemberId {
     let urls = &options.initial_cluster[at].peer_urls;
@@ -56,7 +45,7 @@ fn first_entry(options: &Options, commit: u64) -> Message {
 /// must not use that to tell another member that it is new.
 #[test]
 fn a_restarted_member_names_the_members_once_it_is_as_new_as_before() {
-    let options = founders();
+    let options = founder_of(2, 0);
     let (mut disk, mut rng) = (new_disk(1), SplitMix64::new(1));
     let mut member = SimMember::start(&mut disk, &options, ClientResults::default()).unwrap();
     member.take_part();
@@ -83,7 +72,7 @@ fn a_restarted_member_names_the_members_once_it_is_as_new_as_before() {
 /// rejected as one that lost its disk.
 #[test]
 fn a_member_is_published_only_once_it_has_an_entry_of_a_leader() {
-    let options = founders();
+    let options = founder_of(2, 0);
     let (mut disk, mut rng) = (new_disk(1), SplitMix64::new(1));
     let mut member = SimMember::start(&mut disk, &options, ClientResults::default()).unwrap();
     member.take_part();
@@ -102,4 +91,33 @@ fn a_member_is_published_only_once_it_has_an_entry_of_a_leader() {
         )));
     }
     assert!(proposes_after(first_entry(&options, 3)));
+}
+
+#[test]
+fn entries_are_replaced_while_they_wait_for_the_disk() {
+    let options = founder_of(2, 0);
+    let (mut disk, mut rng) = (new_disk(1), SplitMix64::new(1));
+    let mut member = SimMember::start(&mut disk, &options, ClientResults::default()).unwrap();
+    member.take_part();
+    member.deliver(first_entry(&options, 2));
+    for (term, commit) in [(2, 2), (3, 4)] {
+        member.settle_but_disk(&mut disk);
+        member.deliver(Message {
+            term,
+            log_term: 2,
+            index: 3,
+            entries: vec![Entry {
+                term,
+                index: 4,
+                ..Entry::default()
+            }],
+            ..message(&options, MessageType::App, commit)
+        });
+    }
+    member.settle_but_disk(&mut disk);
+    member.settle(&mut disk, &mut rng);
+    disk.crash(Survival::Nothing, &mut rng);
+    let mut member = SimMember::start(&mut disk, &options, ClientResults::default()).unwrap();
+    member.settle(&mut disk, &mut rng);
+    assert_eq!(member.state().applied(), (Index(4), Term(3)));
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout)]
 
 mod cluster;
+mod deposed;
 mod determinism;
 mod faults;
 mod follower;
@@ -10,6 +11,7 @@ mod full_disk;
 mod histories;
 mod leases;
 mod power_loss;
+mod restart;
 mod rot;
 mod scene;
 mod watches;

@@ -71,6 +71,19 @@ pub(crate) fn options() -> Options {
     }
 }
 
+/// The same for one of `count` founders.
+pub(crate) fn founder_of(count: u64, at: usize) -> Options {
+    let founder = |n: u64| Founder {
+        name: format!("m{n}"),
+        peer_urls: vec![format!("http://m{n}:2380")],
+    };
+    Options {
+        name: format!("m{at}"),
+        initial_cluster: (0..count).map(founder).collect(),
+        ..options()
+    }
+}
+
 pub(crate) fn new_disk(seed: u64) -> SimDisk {
     SimDisk::new(seed, Config::default())
 }
