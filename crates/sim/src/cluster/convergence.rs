@@ -68,6 +68,7 @@ impl Cluster {
             self.violations
                 .push(format!("members have different states: {held:?}"));
         }
+        self.compare_at_last();
     }
 
     fn rounds(&mut self, otherwise: &str, done: impl Fn(&Cluster) -> bool) {

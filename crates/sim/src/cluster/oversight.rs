@@ -86,11 +86,26 @@ impl Cluster {
                     if self.settings.decides_version {
                         self.decide_version(leader);
                     }
-                    self.begin_round(leader);
+                    let kinds = [What::Everything, What::Compaction];
+                    let what = kinds[self.oversight.rng.below(2) as usize];
+                    self.begin_round(leader, what);
                 }
             }
         }
         self.oversight.next_at = self.now + 1 + self.oversight.rng.below(2 * pause);
+    }
+
+    /// Compares everything at once in a cluster that has converged. Among faults, no round may have ended.
+    pub(super) fn compare_at_last(&mut self) {
+        if let Some(leader) = self.some_leader() {
+            self.begin_round(leader, What::Everything);
+        }
+        // A step for each peer, and one to judge.
+        for _ in 0..self.nodes.len() {
+            if let Some(round) = self.oversight.round.take() {
+                self.go_on(round);
+            }
+        }
     }
 
     /// A member that regards itself as the leader. That of an old term may do so, too.
@@ -147,13 +162,13 @@ impl Cluster {
         !self.settings.decides_version || versions.all(|version| version == lowest)
     }
 
-    fn begin_round(&mut self, leader: usize) {
+    fn begin_round(&mut self, leader: usize, what: What) {
         let Some(member) = &self.nodes[leader].member else {
             return;
         };
         let term = member.frontend().progress().term();
-        let (what, revision) = if self.oversight.rng.below(2) == 0 {
-            (What::Everything, Revision(0))
+        let revision = if what == What::Everything {
+            Revision(0)
         } else {
             let view = member.state().views().load();
             let hashed = view.keys(Authorized::internal()).compaction_hashes();
@@ -161,7 +176,7 @@ impl Cluster {
             let Some(newest) = self.oversight.checks[leader].begin(hashed).first().copied() else {
                 return;
             };
-            (What::Compaction, newest)
+            newest
         };
         let own = match what {
             What::Everything => self.own_hash(leader),

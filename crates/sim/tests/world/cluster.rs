@@ -59,7 +59,6 @@ fn members_that_forget_their_past_do_harm_if_nobody_asks() {
 
 #[test]
 fn a_corrupt_member_is_found() {
-    let (mut clusters, mut found) = (0, 0);
     for seed in 0..SEEDS / 2 {
         let mut settings = Settings::from_seed(seed);
         if settings.members < 3 {
@@ -67,11 +66,11 @@ fn a_corrupt_member_is_found() {
         }
         settings.corrupt = Some(1);
         let violations = Cluster::new(settings).run().violations.join("\n");
-        clusters += 1;
-        found += u64::from(violations.contains("found a difference"));
+        assert!(
+            violations.contains("found a difference"),
+            "seed {seed}: {violations}"
+        );
     }
-    // With many faults, few comparisons are completed.
-    assert!(10 * found >= 8 * clusters, "{found} of {clusters}");
 }
 
 #[test]
