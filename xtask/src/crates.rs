@@ -97,7 +97,7 @@ pub(crate) const PLAN: &[Plan] = &[
     impure(
         "http2",
         &["base"],
-        "the server's side of HTTP/2: frames, header compression, flow control",
+        "HTTP/2 for the server and the load generator: frames, header compression, flow control",
     ),
     impure(
         "peer",
@@ -192,7 +192,7 @@ pub(crate) const PLAN: &[Plan] = &[
         ],
         "etcdctl and etcdutl",
     ),
-    impure("bench", &["client", "cli"], "the load generator"),
+    impure("bench", &["client", "cli", "http2"], "the load generator"),
     impure("up", &["client", "cli"], "supervises a local cluster"),
     impure(
         "tenet",

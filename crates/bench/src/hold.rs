@@ -116,12 +116,12 @@ async fn renew(mut stream: Duplex, due: &Due, shared: &Shared) -> Result<(), Cal
             _ = looks.tick() => {
                 let now = Instant::now();
                 while let Some((_, id)) = due.borrow_mut().pop_front_if(|(at, _)| *at <= now) {
-                    stream.send(wire::frame(&LeaseKeepAliveRequest { id }))?;
+                    stream.send(&wire::frame(&LeaseKeepAliveRequest { id }));
                     sent.push_back(now);
                 }
             }
             answer = stream.next::<LeaseKeepAliveResponse>() => {
-                let answer = answer?.unwrap_or_default();
+                let answer = answer?.ok_or_else(|| CallError::Protocol("a stream has ended".into()))?;
                 let asked_at = sent.pop_front();
                 if answer.ttl > 0 {
                     let at = Instant::now() + shared.renew_after;

@@ -120,7 +120,7 @@ async fn renew_on(
         let id = next.get() as i64 + 1;
         next.set(next.get() + 1);
         let due = Instant::now();
-        stream.send(wire::frame(&LeaseKeepAliveRequest { id }))?;
+        stream.send(&wire::frame(&LeaseKeepAliveRequest { id }));
         let answer: Option<LeaseKeepAliveResponse> = stream.next().await?;
         let answer = answer.unwrap_or_default();
         if answer.id != id || answer.ttl == 0 {

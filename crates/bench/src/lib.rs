@@ -15,7 +15,6 @@ mod describe;
 mod flags;
 mod floor;
 mod gateway;
-mod gathered;
 mod hold;
 mod key;
 mod key_form;

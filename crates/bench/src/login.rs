@@ -76,7 +76,7 @@ pub(crate) async fn connect(
         };
         let mut connection = Connection::open(endpoint, AUTHENTICATE).await?;
         let answer: AuthenticateResponse = connection.call_decoded(user.login()).await?;
-        connection.with_token(path, &answer.token)
+        connection.with_method(path, Some(&answer.token))
     };
     let opened = opened
         .await

@@ -329,9 +329,7 @@ impl Worker {
                     source,
                 })?)
             } else {
-                Line::Grpc(Box::new(
-                    login::connect(&self.common, *number, self.workload.path()).await?,
-                ))
+                Line::Grpc(login::connect(&self.common, *number, self.workload.path()).await?)
             });
         }
         Ok(lines)
@@ -362,7 +360,7 @@ impl Worker {
 /// A connection of either protocol.
 #[derive(Clone)]
 enum Line {
-    Grpc(Box<Connection>),
+    Grpc(Connection),
     Json(gateway::Line),
 }
 

@@ -170,7 +170,7 @@ async fn open_deaf(run: &Rc<Run>) -> Result<Vec<Duplex>, BenchError> {
         let opened = async {
             let mut stream = connection.open_stream().await?;
             let everything = create(run.keys.key(0), run.keys.end(), 0, false);
-            stream.send(wire::frame(&everything))?;
+            stream.send(&wire::frame(&everything));
             stream.next::<WatchResponse>().await?;
             Ok(stream)
         };
@@ -240,7 +240,7 @@ impl Run {
             for watcher in some {
                 requests.put(wire::frame(&self.request(*watcher)));
             }
-            stream.send(requests.freeze())?;
+            stream.send(&requests);
             let mut created = 0;
             while created < some.len() {
                 created += usize::from(self.receive(&mut stream).await?);

@@ -1,32 +1,29 @@
 //! Makes gRPC calls directly over HTTP/2.
 //!
-//! A general gRPC client builds its request in several layers and hands it to another task. That
-//! costs about as much per call as an empty server. Here a call is a prepared header, a frame with
-//! the message, and the wait for the trailers.
+//! A general gRPC client costs more for a call than Tenet does. Here a call is a prepared header, a
+//! frame with the message, and the wait for the trailers. The server gets the header fields of Go's client.
 //!
 //! Must not know what the messages mean.
 
-use std::future::poll_fn;
+use std::fmt::Write as _;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use arrayvec::ArrayString;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use h2::client::{ResponseFuture, SendRequest};
-use h2::{RecvStream, SendStream};
-use http::uri::PathAndQuery;
-use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version, header};
+use tenet_http2::client::{Client, Failure, Received, ResponseFields, Stream, Windows};
 use tenet_proto::prost::{DecodeError, Message};
 use tenet_tls::{ClientStream, ClientTls, TlsFiles};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use crate::gathered::Gathered;
-
-/// The flow control window of a stream; a page of large values fits.
-const STREAM_WINDOW_BYTES: u32 = 4 << 20;
-/// The flow control window of a connection.
-const CONNECTION_WINDOW_BYTES: u32 = 64 << 20;
+const WINDOWS: Windows = Windows {
+    // A page of large values fits.
+    stream_bytes: 4 << 20,
+    connection_bytes: 64 << 20,
+};
 /// The length of a gRPC message's prefix: one byte for the compression, four for the length.
 const MESSAGE_HEAD_BYTES: usize = 5;
 
@@ -46,7 +43,7 @@ pub(crate) enum CallError {
     Io(#[from] io::Error),
     /// The HTTP/2 connection or stream failed.
     #[error("{0}")]
-    Http2(#[from] h2::Error),
+    Http2(#[from] Failure),
     /// The response is not a gRPC response.
     #[error("{0}")]
     Protocol(String),
@@ -57,7 +54,7 @@ impl CallError {
     pub(crate) fn leaves_connection_usable(&self) -> bool {
         match self {
             CallError::Status { .. } => true,
-            CallError::Http2(error) => error.is_reset(),
+            CallError::Http2(failure) => matches!(failure, Failure::Reset(_)),
             CallError::Io(_) | CallError::Protocol(_) => false,
         }
     }
@@ -82,49 +79,48 @@ async fn secured(stream: TcpStream) -> Result<ClientStream<TcpStream>, CallError
 }
 
 /// Starts HTTP/2, and spawns the task that drives the connection.
-async fn drive<S>(stream: S) -> Result<SendRequest<Bytes>, CallError>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (send, connection) = h2::client::Builder::new()
-        .initial_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .enable_push(false)
-        .handshake::<_, Bytes>(Gathered::new(stream))
-        .await?;
-    // An error of the connection reaches all its calls, which count it.
-    tokio::spawn(async move {
-        let _ = connection.await;
-    });
-    Ok(send)
+fn drive(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Client<Status> {
+    let (client, driver) = Client::new(stream, WINDOWS);
+    tokio::spawn(driver);
+    client
 }
 
 /// A connection, shared by its clones.
 #[derive(Clone)]
 pub(crate) struct Connection {
-    send: SendRequest<Bytes>,
-    /// Shared, since a copy for each of thousands of clients would not stay in the cache.
-    head: Arc<Head>,
+    client: Client<Status>,
+    scheme: &'static str,
+    address: Arc<str>,
+    /// For unary calls only.
+    timeout: Option<Arc<Timeout>>,
 }
 
-/// The header that all calls of a method on a connection have in common.
-#[derive(Clone)]
-struct Head {
-    uri: Uri,
-    headers: HeaderMap,
-    /// `grpc-timeout`, for unary calls only.
-    timeout: Option<HeaderValue>,
+/// The timeout of all calls of a connection.
+struct Timeout {
+    longest: Duration,
+    calls: AtomicU32,
+}
+
+impl Timeout {
+    /// A client sends the time that is left, which differs from call to call, so the server cannot keep the
+    /// field in its table. This one is shorter by less than a millisecond, and less than 1 %.
+    fn next(&self) -> Duration {
+        let step = (self.longest / 100_000).min(Duration::from_micros(1));
+        self.longest - step * (self.calls.fetch_add(1, Ordering::Relaxed) % 1_000)
+    }
 }
 
 /// A timeout as gRPC writes it, with at most eight digits.
-fn timeout_value(timeout: Duration) -> HeaderValue {
+fn timeout_text(timeout: Duration) -> ArrayString<9> {
     const NUMBER_MAX: u128 = 99_999_999;
-    let text = match (timeout.as_nanos().div_ceil(1_000), timeout.as_millis()) {
-        (micros @ ..=NUMBER_MAX, _) => format!("{micros}u"),
-        (_, millis @ ..=NUMBER_MAX) => format!("{millis}m"),
-        _ => format!("{}S", NUMBER_MAX.min(timeout.as_secs().into())),
+    let (number, unit) = match (timeout.as_nanos().div_ceil(1_000), timeout.as_millis()) {
+        (micros @ ..=NUMBER_MAX, _) => (micros, 'u'),
+        (_, millis @ ..=NUMBER_MAX) => (millis, 'm'),
+        _ => (NUMBER_MAX.min(timeout.as_secs().into()), 'S'),
     };
-    HeaderValue::try_from(text).expect("digits and a letter")
+    let mut text = ArrayString::new();
+    write!(text, "{}{unit}", number as u32).expect("eight digits and a letter");
+    text
 }
 
 impl Connection {
@@ -139,80 +135,53 @@ impl Connection {
             .await
             .map_err(io::Error::from)?;
         stream.set_nodelay(true)?;
-        let send = match scheme {
-            "https" => drive(secured(stream).await?).await?,
-            _ => drive(stream).await?,
+        let client = match scheme {
+            "https" => drive(secured(stream).await?),
+            _ => drive(stream),
         };
-        let uri = Uri::builder()
-            .scheme(scheme)
-            .authority(address)
-            .path_and_query(path)
-            .build()
-            .map_err(|error| CallError::Protocol(format!("endpoint {endpoint}: {error}")))?;
-        let mut headers = HeaderMap::with_capacity(2);
-        headers.insert(header::TE, HeaderValue::from_static("trailers"));
-        headers.insert(
-            header::CONTENT_TYPE,
-            HeaderValue::from_static("application/grpc"),
-        );
-        Ok(Connection {
-            send,
-            head: Arc::new(Head {
-                uri,
-                headers,
-                timeout: None,
-            }),
-        })
+        let connection = Connection {
+            client,
+            scheme,
+            address: address.into(),
+            timeout: None,
+        };
+        connection.with_method(path, None)
     }
 
-    /// The same connection for calls of another method, which all carry the token.
-    pub(crate) fn with_token(
-        mut self,
+    /// The same connection for calls of another method, which all carry the token. Its clones change too.
+    pub(crate) fn with_method(
+        self,
         path: &'static str,
-        token: &str,
+        token: Option<&str>,
     ) -> Result<Connection, CallError> {
-        let token = HeaderValue::from_str(token)
-            .map_err(|error| CallError::Protocol(format!("the server's token: {error}")))?;
-        let head = Arc::make_mut(&mut self.head);
-        head.headers.insert("token", token);
-        let mut parts = head.uri.clone().into_parts();
-        parts.path_and_query = Some(PathAndQuery::from_static(path));
-        head.uri =
-            Uri::from_parts(parts).map_err(|error| CallError::Protocol(error.to_string()))?;
+        let mut fields = vec![
+            (":method", "POST"),
+            (":scheme", self.scheme),
+            (":path", path),
+            (":authority", &self.address),
+            ("content-type", "application/grpc"),
+            ("user-agent", "tenet-bench"),
+            ("te", "trailers"),
+        ];
+        fields.extend(token.map(|token| ("token", token)));
+        self.client.set_fields(&fields)?;
         Ok(self)
     }
 
     /// The same connection, whose unary calls all carry the timeout.
-    pub(crate) fn with_timeout(mut self, timeout: Option<Duration>) -> Connection {
-        Arc::make_mut(&mut self.head).timeout = timeout.map(timeout_value);
-        self
+    pub(crate) fn with_timeout(self, timeout: Option<Duration>) -> Connection {
+        let calls = AtomicU32::new(0);
+        let timeout = timeout.map(|longest| Arc::new(Timeout { longest, calls }));
+        Connection { timeout, ..self }
     }
 
     /// Opens a bidirectional stream.
-    pub(crate) async fn open_stream(mut self) -> Result<Duplex, CallError> {
-        let (response, send) = self.request(None).await?;
+    pub(crate) async fn open_stream(self) -> Result<Duplex, CallError> {
         Ok(Duplex {
-            send,
-            answer: Answer::Awaited(response),
+            stream: self.client.open(None).await?,
             buffer: BytesMut::new(),
+            end: None,
         })
-    }
-
-    /// Starts a call.
-    async fn request(
-        &mut self,
-        timeout: Option<HeaderValue>,
-    ) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
-        poll_fn(|context| self.send.poll_ready(context)).await?;
-        let mut request = Request::new(());
-        *request.method_mut() = Method::POST;
-        *request.version_mut() = Version::HTTP_2;
-        *request.uri_mut() = self.head.uri.clone();
-        *request.headers_mut() = self.head.headers.clone();
-        if let Some(timeout) = timeout {
-            request.headers_mut().insert("grpc-timeout", timeout);
-        }
-        Ok(self.send.send_request(request, false)?)
     }
 
     /// Sends a framed message, and waits for the end of the response. The response is not decoded;
@@ -229,8 +198,7 @@ impl Connection {
         framed: Bytes,
     ) -> Result<M, CallError> {
         let mut body = BytesMut::new();
-        self.exchange(framed, |chunk| body.extend_from_slice(&chunk))
-            .await?;
+        self.exchange(framed, |chunk| body.unsplit(chunk)).await?;
         if body.len() < MESSAGE_HEAD_BYTES {
             return Err(CallError::Protocol(format!(
                 "the response has {} bytes, fewer than a message's prefix",
@@ -244,51 +212,77 @@ impl Connection {
     async fn exchange(
         &mut self,
         framed: Bytes,
-        mut on_chunk: impl FnMut(Bytes),
+        mut on_chunk: impl FnMut(BytesMut),
     ) -> Result<(), CallError> {
-        let (response, mut stream) = self.request(self.head.timeout.clone()).await?;
-        stream.send_data(framed, true)?;
-        let (parts, mut body) = accepted(response.await?)?.into_parts();
-        if parts.headers.contains_key("grpc-status") {
-            // A response without a message has its trailers in the header.
-            return check_status(&parts.headers);
-        }
-        while let Some(chunk) = body.data().await {
-            let chunk = chunk?;
-            body.flow_control().release_capacity(chunk.len())?;
-            on_chunk(chunk);
-        }
-        match body.trailers().await? {
-            Some(trailers) => check_status(&trailers),
-            None => Err(CallError::Protocol("the response has no trailers".into())),
+        let timeout = self.timeout.as_ref().map(|all| timeout_text(all.next()));
+        let own = timeout
+            .as_ref()
+            .map(|text| ("grpc-timeout", text.as_bytes()));
+        let mut stream = self.client.open(own).await?;
+        stream.send(&framed, true);
+        drop(framed);
+        loop {
+            match stream.receive().await? {
+                Received::Data(chunk) => on_chunk(chunk),
+                Received::End(chunk, status) => {
+                    on_chunk(chunk);
+                    return status.check();
+                }
+            }
         }
     }
 }
 
-fn accepted(response: http::Response<RecvStream>) -> Result<http::Response<RecvStream>, CallError> {
-    match response.status() {
-        http::StatusCode::OK => Ok(response),
-        status => Err(CallError::Protocol(format!("HTTP status {status}"))),
+/// What the headers and trailers of a response say about its outcome.
+#[derive(Debug, Default)]
+struct Status {
+    http: Option<i32>,
+    grpc: Option<i32>,
+    text: String,
+}
+
+impl ResponseFields for Status {
+    fn add(&mut self, name: &[u8], value: &[u8]) {
+        let number = || str::from_utf8(value).ok()?.parse().ok();
+        match name {
+            b":status" => self.http = number(),
+            b"grpc-status" => self.grpc = number().or(Some(-1)),
+            b"grpc-message" => self.text = String::from_utf8_lossy(value).into_owned(),
+            _ => {}
+        }
+    }
+}
+
+impl Status {
+    fn check(&self) -> Result<(), CallError> {
+        let text = match (self.http, self.grpc) {
+            (Some(200), Some(0)) => return Ok(()),
+            (Some(200), Some(code)) => {
+                let text = self.text.clone();
+                return Err(CallError::Status { code, text });
+            }
+            (Some(200), None) => "the response has no trailers".to_owned(),
+            (Some(status), _) => format!("HTTP status {status}"),
+            (None, _) => "the response has no HTTP status".to_owned(),
+        };
+        Err(CallError::Protocol(text))
     }
 }
 
 /// A bidirectional stream. Dropping it ends the call.
 pub(crate) struct Duplex {
-    send: SendStream<Bytes>,
-    answer: Answer,
+    stream: Stream<Status>,
     /// Received data of messages that were not returned yet.
     buffer: BytesMut,
-}
-
-enum Answer {
-    Awaited(ResponseFuture),
-    Begun(RecvStream),
+    /// How the server has ended the call.
+    end: Option<Status>,
 }
 
 impl Duplex {
-    /// Sends framed messages. What the server's window does not allow yet is buffered.
-    pub(crate) fn send(&mut self, framed: Bytes) -> Result<(), CallError> {
-        Ok(self.send.send_data(framed, false)?)
+    /// Sends framed messages. What the server's window does not allow yet is buffered. If the call has failed,
+    /// [`Duplex::next`] says why.
+    pub(crate) fn send(&mut self, framed: &[u8]) {
+        self.stream.send(framed, false);
     }
 
     /// The next message; `None` when the server has ended the call without an error.
@@ -302,26 +296,15 @@ impl Duplex {
             if let Some(message) = self.buffered() {
                 return Ok(Some(message));
             }
-            let body = match &mut self.answer {
-                Answer::Begun(body) => body,
-                Answer::Awaited(response) => {
-                    let answer = accepted(response.await?)?;
-                    if answer.headers().contains_key("grpc-status") {
-                        check_status(answer.headers())?;
-                    }
-                    self.answer = Answer::Begun(answer.into_body());
-                    continue;
-                }
+            if let Some(status) = &self.end {
+                return status.check().map(|()| None);
+            }
+            let (chunk, end) = match self.stream.receive().await? {
+                Received::Data(chunk) => (chunk, None),
+                Received::End(chunk, status) => (chunk, Some(status)),
             };
-            let Some(chunk) = body.data().await else {
-                return match body.trailers().await? {
-                    Some(trailers) => check_status(&trailers).map(|()| None),
-                    None => Err(CallError::Protocol("the response has no trailers".into())),
-                };
-            };
-            let chunk = chunk?;
-            body.flow_control().release_capacity(chunk.len())?;
-            self.buffer.extend_from_slice(&chunk);
+            self.buffer.unsplit(chunk);
+            self.end = end;
         }
     }
 
@@ -348,22 +331,6 @@ pub(crate) fn frame(message: &impl Message) -> Bytes {
     out.freeze()
 }
 
-fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
-    let text = |name: &str| {
-        headers
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or("")
-    };
-    match text("grpc-status") {
-        "0" => Ok(()),
-        status => Err(CallError::Status {
-            code: status.parse().unwrap_or(-1),
-            text: text("grpc-message").to_owned(),
-        }),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -380,22 +347,40 @@ mod tests {
 
     #[test]
     fn a_timeout_has_at_most_eight_digits_and_is_never_zero() {
-        assert_eq!(timeout_value(Duration::from_nanos(1)), "1u");
-        assert_eq!(timeout_value(Duration::from_secs(34)), "34000000u");
-        assert_eq!(timeout_value(Duration::from_secs(100)), "100000m");
-        assert_eq!(timeout_value(Duration::MAX), "99999999S");
+        assert_eq!(&timeout_text(Duration::from_nanos(1)), "1u");
+        assert_eq!(&timeout_text(Duration::from_secs(34)), "34000000u");
+        assert_eq!(&timeout_text(Duration::from_secs(100)), "100000m");
+        assert_eq!(&timeout_text(Duration::MAX), "99999999S");
+    }
+
+    #[test]
+    fn each_call_has_another_timeout_which_is_hardly_shorter() {
+        for (longest, shortest) in [(30_000_000, 29_999_001), (10_000, 9_900)] {
+            let (longest, calls) = (Duration::from_micros(longest), AtomicU32::new(0));
+            let timeout = Timeout { longest, calls };
+            let all = Vec::from_iter((0..1_001).map(|_| timeout.next()));
+            assert!(all[..1_000].is_sorted_by(|one, next| one > next));
+            let ends = (all[0], all[999].as_micros(), all[1_000]);
+            assert_eq!(ends, (longest, shortest, longest));
+        }
     }
 
     #[test]
     fn the_status_of_a_response_is_its_code_and_text() {
-        let mut headers = HeaderMap::new();
-        headers.insert("grpc-status", HeaderValue::from_static("0"));
-        assert!(check_status(&headers).is_ok());
-        headers.insert("grpc-status", HeaderValue::from_static("8"));
-        headers.insert("grpc-message", HeaderValue::from_static("too much"));
-        let error = check_status(&headers).unwrap_err();
-        assert_eq!(error.to_string(), "code 8: too much");
-        assert!(error.leaves_connection_usable());
-        assert!(check_status(&HeaderMap::new()).is_err());
+        let outcome = |fields: &[(&str, &str)]| {
+            let mut status = Status::default();
+            for (name, value) in fields {
+                status.add(name.as_bytes(), value.as_bytes());
+            }
+            let error = status.check().err()?;
+            Some((error.to_string(), error.leaves_connection_usable()))
+        };
+        let ok = (":status", "200");
+        assert_eq!(outcome(&[ok, ("grpc-status", "0")]), None);
+        let refused = [ok, ("grpc-status", "8"), ("grpc-message", "too much")];
+        assert_eq!(outcome(&refused), Some(("code 8: too much".into(), true)));
+        let other = [(":status", "404"), ("grpc-status", "0")];
+        assert_eq!(outcome(&other), Some(("HTTP status 404".into(), false)));
+        assert!(outcome(&[ok]).is_some() && outcome(&[ok, ("grpc-status", "")]).is_some());
     }
 }

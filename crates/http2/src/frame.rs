@@ -9,6 +9,13 @@ pub(crate) const PAYLOAD_BYTES_MAX: usize = 16 * 1024;
 pub(crate) const WINDOW_BYTES_DEFAULT: u32 = 65_535;
 /// The largest stream id, and the largest window.
 pub(crate) const U31_MAX: u32 = i32::MAX as u32;
+/// The length of the priority in a HEADERS or PRIORITY frame.
+pub(crate) const PRIORITY_BYTES: usize = 5;
+
+pub(crate) const WRONG_SIZE: Violation =
+    Violation::new(Reason::FrameSize, "a frame has the wrong length");
+pub(crate) const MALFORMED_BLOCK: Violation =
+    Violation::new(Reason::Compression, "a header block cannot be decoded");
 
 /// The types of frames.
 pub(crate) mod kind {
@@ -96,6 +103,56 @@ impl Header {
             .and_then(|(padding, rest)| rest.get(..rest.len().checked_sub(usize::from(*padding))?));
         content.ok_or(Violation::protocol("padding is longer than its frame"))
     }
+
+    /// The part of a header block in the payload of a HEADERS frame.
+    #[inline]
+    pub(crate) fn block(self, payload: &[u8]) -> Result<&[u8], Violation> {
+        let content = self.unpadded(payload)?;
+        match self.has(flag::PRIORITY) {
+            true => content.get(PRIORITY_BYTES..).ok_or(WRONG_SIZE),
+            false => Ok(content),
+        }
+    }
+}
+
+/// Takes the first frame, if all of it has arrived.
+#[inline]
+pub(crate) fn take_frame<'a>(
+    bytes: &mut &'a [u8],
+) -> Result<Option<(Header, &'a [u8])>, Violation> {
+    let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
+        return Ok(None);
+    };
+    let header = Header::decode(*header);
+    if header.len_bytes > PAYLOAD_BYTES_MAX {
+        return Err(WRONG_SIZE);
+    }
+    let Some((payload, rest)) = rest.split_at_checked(header.len_bytes) else {
+        return Ok(None);
+    };
+    *bytes = rest;
+    Ok(Some((header, payload)))
+}
+
+/// The identifiers and values in a SETTINGS frame; `None` for an acknowledgement.
+pub(crate) fn settings_in(
+    header: Header,
+    payload: &[u8],
+) -> Result<Option<impl Iterator<Item = (u16, u32)>>, Violation> {
+    let (settings, rest) = payload.as_chunks::<6>();
+    if !rest.is_empty() || (header.has(flag::ACK) && !settings.is_empty()) {
+        return Err(WRONG_SIZE);
+    }
+    let decode = |&[high, low, ref value @ ..]: &[u8; 6]| {
+        (u16::from_be_bytes([high, low]), u32::from_be_bytes(*value))
+    };
+    Ok((!header.has(flag::ACK)).then(|| settings.iter().map(decode)))
+}
+
+/// The payload of a frame that has one number.
+pub(crate) fn number(payload: &[u8]) -> Result<u32, Violation> {
+    let bytes = payload.try_into().map_err(|_| WRONG_SIZE)?;
+    Ok(u32::from_be_bytes(bytes))
 }
 
 /// Why a stream or a connection ends.
@@ -123,7 +180,7 @@ pub enum Reason {
     EnhanceYourCalm = 11,
 }
 
-/// An error of the client that ends its connection. The client gets both fields in a GOAWAY frame.
+/// An error of the peer that ends its connection. A client gets both fields in a GOAWAY frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct Violation {

@@ -10,7 +10,10 @@
 //! framed or it is reset; an idle connection holds no large buffer.
 //!
 //! It knows nothing of gRPC's messages and methods. Server push and priorities are not used.
+//!
+//! [`client`] is the other side, for the load generator. The server does not use it.
 
+pub mod client;
 mod connection;
 mod frame;
 mod head;

@@ -1,6 +1,8 @@
 //! The frames that wait for the socket, in one buffer.
 
-use crate::frame::{HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, Reason, StreamId, flag, kind};
+use crate::frame::{
+    HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, PREFACE, Reason, StreamId, flag, kind,
+};
 use crate::hpack::{Encoder, Fields};
 use tenet_base::limits::{
     CONNECTION_CONTROL_BYTES_MAX, CONNECTION_FRAMED_BYTES, RESPONSE_PIECE_BYTES,
@@ -29,6 +31,14 @@ impl Output {
             written: 0,
             encoder: Encoder::new(),
             has_responded: false,
+        }
+    }
+
+    /// The first output of a client.
+    pub(crate) fn with_preface() -> Output {
+        Output {
+            bytes: PREFACE.to_vec(),
+            ..Output::new()
         }
     }
 

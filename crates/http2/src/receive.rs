@@ -5,8 +5,8 @@
 
 use crate::connection::Options;
 use crate::frame::{
-    HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, PREFACE, Reason, StreamId, U31_MAX, Violation, flag,
-    kind, setting,
+    Header, MALFORMED_BLOCK, PREFACE, PRIORITY_BYTES, Reason, StreamId, U31_MAX, Violation,
+    WRONG_SIZE, flag, kind, number, setting, settings_in, take_frame,
 };
 use crate::head::{FieldList, Flaw, RequestHead};
 use crate::hpack::{Decoder, Fields};
@@ -17,9 +17,6 @@ use tenet_base::limits::{CONNECTION_EMPTY_FRAMES_MAX, REQUEST_HEADER_FRAMES_MAX}
 
 /// The payload of the ping that follows the first GOAWAY frame of a shutdown.
 const DRAIN_PING: [u8; 8] = *b"draining";
-/// The length of the priority in a HEADERS or PRIORITY frame.
-const PRIORITY_BYTES: usize = 5;
-const WRONG_SIZE: Violation = Violation::new(Reason::FrameSize, "a frame has the wrong length");
 
 /// Takes the requests that the frames open.
 pub(crate) trait Accept: FnMut(StreamId, RequestHead<'_>) {}
@@ -116,19 +113,11 @@ impl Receiver {
                 None => return Err(Violation::protocol("the preface is not that of HTTP/2")),
             }
         }
-        while let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() {
-            let header = Header::decode(*header);
-            if header.len_bytes > PAYLOAD_BYTES_MAX {
-                return Err(WRONG_SIZE);
-            }
-            let Some((payload, rest)) = rest.split_at_checked(header.len_bytes) else {
-                break;
-            };
+        while let Some((header, payload)) = take_frame(&mut bytes)? {
             match self.expected {
                 Expected::Any => self.frame(header, payload, streams, accept)?,
                 _ => self.expected_frame(header, payload, streams, accept)?,
             }
-            bytes = rest;
         }
         Ok(bytes)
     }
@@ -234,10 +223,7 @@ impl Receiver {
         if !header.stream.is_of_client() {
             return Err(Violation::protocol("a stream has an even number"));
         }
-        let mut block = header.unpadded(payload)?;
-        if header.has(flag::PRIORITY) {
-            block = block.get(PRIORITY_BYTES..).ok_or(WRONG_SIZE)?;
-        }
+        let block = header.block(payload)?;
         if header.has(flag::END_HEADERS) {
             return self.block(header, block, streams, accept);
         }
@@ -260,8 +246,7 @@ impl Receiver {
         let decoded = self
             .decoder
             .decode(block, |field, buffer| self.fields.add(field, buffer));
-        let malformed = "a header block cannot be decoded";
-        decoded.ok_or(Violation::new(Reason::Compression, malformed))?;
+        decoded.ok_or(MALFORMED_BLOCK)?;
         let (id, ends) = (first.stream, first.has(flag::END_STREAM));
         if id > self.last {
             self.last = id;
@@ -328,15 +313,11 @@ impl Receiver {
 }
 
 fn settings(header: Header, payload: &[u8], streams: &mut Streams) -> Result<(), Violation> {
-    let (settings, rest) = payload.as_chunks::<6>();
-    if !rest.is_empty() || (header.has(flag::ACK) && !settings.is_empty()) {
-        return Err(WRONG_SIZE);
-    }
-    if header.has(flag::ACK) {
+    let Some(settings) = settings_in(header, payload)? else {
         return Ok(());
-    }
-    for &[high, low, ref value @ ..] in settings {
-        match (u16::from_be_bytes([high, low]), u32::from_be_bytes(*value)) {
+    };
+    for setting in settings {
+        match setting {
             (setting::HEADER_TABLE_SIZE, bytes) => {
                 streams.output.encoder.limit_table(bytes as usize);
             }
@@ -350,12 +331,6 @@ fn settings(header: Header, payload: &[u8], streams: &mut Streams) -> Result<(),
     let output = &mut streams.output;
     output.frame(kind::SETTINGS, flag::ACK, StreamId::CONNECTION, &[]);
     Ok(())
-}
-
-/// The payload of a frame that has one number.
-fn number(payload: &[u8]) -> Result<u32, Violation> {
-    let bytes = payload.try_into().map_err(|_| WRONG_SIZE)?;
-    Ok(u32::from_be_bytes(bytes))
 }
 
 /// An exceeded limit, by the name that gRPC clients know.

@@ -1,11 +1,11 @@
-//! The flow control of what a client sends.
+//! The flow control of what the peer sends.
 
 /// The window of a stream or of the connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReceiveWindow {
-    /// What the client may still send.
+    /// What the peer may still send.
     open_bytes: u32,
-    /// What was consumed and not announced to the client yet.
+    /// What was consumed and not announced to the peer yet.
     released_bytes: u32,
 }
 
@@ -28,7 +28,7 @@ impl ReceiveWindow {
     }
 
     /// Counts received bytes as consumed. Returns the increment of a WINDOW_UPDATE frame if one is
-    /// due. That depends on what the client has left, not on the size of the window, so that bytes
+    /// due. That depends on what the peer has left, not on the size of the window, so that bytes
     /// which nobody consumes cannot hold back the rest.
     #[must_use]
     pub(crate) fn release(&mut self, bytes: usize) -> Option<u32> {

@@ -1,4 +1,4 @@
-//! Encodes header blocks.
+//! Encodes the header blocks of responses.
 //!
 //! The few fields that nearly all responses have are added to the client's dynamic table once, and
 //! are one byte from then on. All others are plain literals. So nothing is ever evicted.
@@ -42,9 +42,9 @@ impl From<CommonFields> for Fields {
 }
 
 /// The first bits of each kind of instruction.
-const INDEXED: u8 = 0x80;
-const ADDED: u8 = 0x40;
-const TABLE_SIZE: u8 = 0x20;
+pub(super) const INDEXED: u8 = 0x80;
+pub(super) const ADDED: u8 = 0x40;
+pub(super) const TABLE_SIZE: u8 = 0x20;
 const NOT_INDEXED: u8 = 0;
 
 /// The encoder of one connection.
@@ -119,7 +119,7 @@ fn literal(kind: u8, name: &str, value: &[u8], out: &mut Vec<u8>) {
 
 /// Appends an integer that starts in the lowest bits of the first byte (section 5.1).
 #[inline]
-fn integer(kind: u8, bits: u32, value: usize, out: &mut Vec<u8>) {
+pub(super) fn integer(kind: u8, bits: u32, value: usize, out: &mut Vec<u8>) {
     let full = (1 << bits) - 1;
     out.push(kind | value.min(full) as u8);
     let Some(mut rest) = value.checked_sub(full) else {

@@ -1,4 +1,4 @@
-//! Decodes the Huffman code of strings (RFC 7541, appendix B).
+//! The Huffman code of strings (RFC 7541, appendix B).
 //!
 //! The code is canonical: codes of one length are consecutive numbers in the order of their symbols,
 //! and follow those of the length before. So the lengths alone define it.
@@ -37,6 +37,8 @@ struct Code {
     /// The symbol and the length of the code that a byte begins with; zeros if that is longer. Letters,
     /// digits and the usual signs have such short codes.
     short: [(u8, u8); 256],
+    /// The code of each symbol, in the lowest bits.
+    codes: [u32; 256],
 }
 
 static CODE: Code = {
@@ -45,6 +47,7 @@ static CODE: Code = {
         ends: [0; BITS_MAX + 1],
         firsts: [(0, 0); BITS_MAX + 1],
         short: [(0, 0); 256],
+        codes: [0; 256],
     };
     let (mut code, mut place, mut bits) = (0, 0, BITS_MIN);
     while bits <= BITS_MAX {
@@ -53,6 +56,7 @@ static CODE: Code = {
         while symbol < CODE_BITS.len() {
             if CODE_BITS[symbol] as usize == bits {
                 built.symbols[place as usize] = symbol as u8;
+                built.codes[symbol] = code;
                 let mut rest = 0;
                 while bits <= 8 && rest < 1 << (8 - bits) {
                     built.short[(code << (8 - bits) | rest) as usize] = (symbol as u8, bits as u8);
@@ -67,6 +71,29 @@ static CODE: Code = {
     }
     built
 };
+
+/// The length of a string in this code.
+pub(super) fn coded_bytes(text: &[u8]) -> usize {
+    let bits = |byte: &u8| usize::from(CODE_BITS[usize::from(*byte)]);
+    text.iter().map(bits).sum::<usize>().div_ceil(8)
+}
+
+/// Appends the coded string.
+pub(super) fn encode(text: &[u8], out: &mut Vec<u8>) {
+    // The bits that are not appended yet are the lowest ones.
+    let (mut window, mut have) = (0_u64, 0);
+    for symbol in text.iter().copied().map(usize::from) {
+        window = window << CODE_BITS[symbol] | u64::from(CODE.codes[symbol]);
+        have += CODE_BITS[symbol];
+        while have >= 8 {
+            have -= 8;
+            out.push((window >> have) as u8);
+        }
+    }
+    if have > 0 {
+        out.push((window << (8 - have)) as u8 | 0xff >> have);
+    }
+}
 
 /// Appends the decoded string. `None` if it has the end symbol or wrong padding.
 pub(super) fn decode(coded: &[u8], out: &mut Vec<u8>) -> Option<()> {
@@ -125,6 +152,17 @@ mod tests {
         assert_eq!(decoded(host).unwrap(), b"www.example.com");
         assert_eq!(decoded(b"\xa8\xeb\x10\x64\x9c\xbf").unwrap(), b"no-cache");
         assert_eq!(decoded(b"").unwrap(), b"");
+    }
+
+    #[test]
+    fn every_byte_is_coded_so_that_it_is_decoded() {
+        let all = Vec::from_iter(0..=u8::MAX);
+        for text in (0..=all.len()).map(|start| &all[start..]) {
+            let mut coded = Vec::new();
+            encode(text, &mut coded);
+            assert_eq!(coded.len(), coded_bytes(text));
+            assert_eq!(decoded(&coded).unwrap(), text);
+        }
     }
 
     #[test]

@@ -3,11 +3,13 @@
 mod decode;
 mod encode;
 mod huffman;
+mod requests;
 mod table;
 
 pub(crate) use decode::{Decoder, Field, Text};
 pub(crate) use encode::Encoder;
 pub use encode::{CommonFields, Fields};
+pub(crate) use requests::RequestEncoder;
 
 /// The size of a dynamic table until a setting changes it. The server keeps it for what it decodes.
 const TABLE_BYTES_DEFAULT: usize = 4096;

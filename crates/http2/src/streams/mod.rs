@@ -149,7 +149,7 @@ pub(crate) fn register(place: &mut Option<Waker>, waker: &Waker) {
 }
 
 #[inline]
-fn wake(place: &mut Option<Waker>) {
+pub(crate) fn wake(place: &mut Option<Waker>) {
     if let Some(waker) = place.take() {
         waker.wake();
     }
