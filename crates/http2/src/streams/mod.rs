@@ -28,10 +28,14 @@ struct Stream {
     response: Response,
 }
 
+/// Streams lie in the order in which they were opened. Scattered over a table, each would miss the cache of a
+/// processor that serves many connections.
+type OpenStreams = indexmap::IndexMap<StreamId, Stream, foldhash::fast::RandomState>;
+
 /// The open streams, and the frames for the client.
 #[derive(Debug)]
 pub(crate) struct Streams {
-    open: foldhash::HashMap<StreamId, Stream>,
+    open: OpenStreams,
     pub(crate) output: Output,
     receive_window: ReceiveWindow,
     schedule: Schedule,
@@ -46,7 +50,7 @@ impl Streams {
         let increment = CONNECTION_WINDOW_BYTES - WINDOW_BYTES_DEFAULT;
         output.window_update(StreamId::CONNECTION, Some(increment));
         Streams {
-            open: foldhash::HashMap::default(),
+            open: OpenStreams::default(),
             output,
             receive_window: ReceiveWindow::new(CONNECTION_WINDOW_BYTES),
             schedule: Schedule::new(),
@@ -91,7 +95,7 @@ impl Streams {
     /// Closes all streams, because the connection ends.
     pub(crate) fn abort_all(&mut self) {
         self.schedule = Schedule::new();
-        for (_, mut stream) in self.open.drain() {
+        for (_, mut stream) in self.open.drain(..) {
             stream.request.wake();
             stream.response.wake();
         }
@@ -110,7 +114,7 @@ impl Streams {
 
     #[inline]
     fn close(&mut self, id: StreamId) -> Option<Stream> {
-        let stream = self.open.remove(&id)?;
+        let stream = self.open.swap_remove(&id)?;
         self.release(stream.request.unread_bytes());
         self.schedule.forget(&stream.response, &self.open);
         Some(stream)

@@ -6,7 +6,7 @@
 //! Invariants: the parts of a stream are framed in order; a stream with a queue is in a line of
 //! the [`Schedule`], unless it waits for its own window; headers and trailers wait for no window.
 
-use super::{Stream, Streams, register, wake};
+use super::{OpenStreams, Stream, Streams, register, wake};
 use crate::frame::{Reason, StreamId, U31_MAX, Violation, WINDOW_BYTES_DEFAULT};
 use crate::hpack::Fields;
 use crate::output::Output;
@@ -154,7 +154,7 @@ impl Schedule {
     /// Forgets the response of a stream that has closed. Its id stays in the lines until there are
     /// more such ids than streams.
     #[inline]
-    pub(super) fn forget(&mut self, closed: &Response, open: &foldhash::HashMap<StreamId, Stream>) {
+    pub(super) fn forget(&mut self, closed: &Response, open: &OpenStreams) {
         self.queued_bytes -= closed.queued_bytes;
         let listed = self.ready.len() + self.windowless.len() + self.roomless.len();
         if listed > 4 * open.len() {
