@@ -6,6 +6,7 @@
 
 use crate::auth_info::AuthInfo;
 use crate::corruption::{HashKv, OwnHash};
+use crate::entry_data;
 use crate::identity::{Identity, RequestIds};
 use crate::progress::Progress;
 use crate::proposal::Prepared;
@@ -319,12 +320,8 @@ impl Frontend {
             return Err(ApiError::RequestTooLarge);
         }
         let permit = self.progress.admit(bytes)?;
-        // With spare capacity `Bytes` allocates its reference count here, not at the first clone on
-        // the consensus thread.
-        let mut data = Vec::with_capacity(bytes + 1);
-        request.encode_raw(&mut data);
         Ok(Prepared {
-            data: data.into(),
+            data: entry_data::encode(&request, bytes),
             request: Box::new(request),
             permit,
         })

@@ -31,6 +31,7 @@ mod cluster_version;
 mod compactor;
 mod consensus;
 pub mod corruption;
+mod entry_data;
 mod etcd_directory;
 mod force_new_cluster;
 mod frontend;
