@@ -136,6 +136,11 @@ const JSON_COST: Figure = finding("server CPU over that of gRPC", "/findings/cpu
 const ALL_ANSWERED: Figure = finding("until the last is logged in, s", "/elapsed_s");
 const ELAPSED: Figure = finding("until the last has ended, s", "/elapsed_s");
 const GENERATOR: Figure = finding("load generator busy, %", "/findings/generator_busy_percent");
+const GENERATOR_CPU: Figure = finding(
+    "load generator's CPU, us per operation",
+    "/client_cpu_us_per_answer",
+);
+const OVER_PEAK: Figure = finding("throughput over own peak", "/findings/throughput_kept");
 const JIT: Figure = finding("JIT compilers busy, %", "/findings/jit_busy_percent");
 
 /// A number from the report's findings, without scaling.
@@ -190,6 +195,7 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
         return figures;
     }
     match scenario {
+        super::many_clients::MANY => &[OVER_PEAK, CPU, GENERATOR_CPU, THROUGHPUT, P50, P99],
         scenario if scenario.contains("beside 10,000 watches") => &[CPU_PER_PUT],
         scenario if scenario.starts_with("watches kept") => &[RESIDENT],
         scenario if scenario.starts_with("watches of history") => &[CPU, THROUGHPUT],
@@ -288,6 +294,7 @@ fn section(raw: &Value) -> String {
         Some("pgo") => costs_table(PGO, raw),
         Some("threads") => threads_table(raw),
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
+        Some("many-clients") => super::many_clients::METHOD.to_owned() + &servers_table(raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("aged") => super::aged::METHOD.to_owned() + &servers_table(raw),
@@ -496,7 +503,7 @@ fn servers_table(raw: &Value) -> String {
     {
         let kept = |server: &str| throughput_kept(many, &scenarios, server);
         let cell = |server: &str| kept(server).map(|of| format!("{of:.2}"));
-        table.row([name, "throughput over own peak"], None, cell);
+        table.row([name, OVER_PEAK.name], None, cell);
     }
     table.text
 }

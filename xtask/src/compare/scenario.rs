@@ -7,7 +7,8 @@ use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
     aged, bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists,
-    objects, others, overload, queues, recovery, renewals, stalls, store, threads, users,
+    many_clients, objects, others, overload, queues, recovery, renewals, stalls, store, threads,
+    users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -41,6 +42,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "steady",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd, Kind::Floor],
         run: steady,
+    },
+    Group {
+        name: "many-clients",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: many_clients::many_clients,
     },
     Group {
         name: "million",
@@ -210,14 +216,6 @@ pub(super) const STEADY: &[(&str, &str)] = &[
     (
         "put, 100 connections x 1,000 clients",
         "put --conns 100 --clients 1000",
-    ),
-    (
-        "put, 64 connections x 1,000 clients",
-        "put --conns 64 --clients 1000",
-    ),
-    (
-        "put, 64 connections x 16,000 clients",
-        "put --conns 64 --clients 16000",
     ),
     ("put, 1 client", "put --conns 1 --clients 1"),
     (
