@@ -118,10 +118,7 @@ impl<B: Backend> Serving<B> {
             options.pages,
             json,
         );
-        let grpc = Arc::new(Server {
-            front,
-            options: options.grpc,
-        });
+        let grpc = Server::new(front, options.grpc);
         let phase = watch::Sender::new(Phase::Serve);
         tokio::spawn(watch_leader(
             grpc.front.clone(),

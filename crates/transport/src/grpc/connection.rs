@@ -4,9 +4,11 @@
 //! writes their output. Rounds are repeated until there is nothing left to do ([`LocalWaker`]).
 //! Tokio's cooperative budget would interrupt a round at an arbitrary point, so it is disabled for
 //! this task, which instead yields after [`ROUNDS_MAX`] rounds or [`TURN_CALLS_MAX`] calls.
+//! While it waits for its [`Turn`], its rounds read and start nothing.
 
 use super::budget::Budget;
 use super::head::{Head, Rejection};
+use super::turns::{Turn, Turns};
 use super::waker::LocalWaker;
 use super::web::{self, WebHead};
 use super::{dispatch, outbound};
@@ -78,6 +80,18 @@ impl Default for GrpcOptions {
 pub(crate) struct Server<B> {
     pub front: Front<B>,
     pub options: GrpcOptions,
+    turns: Turns,
+}
+
+impl<B> Server<B> {
+    pub(crate) fn new(front: Front<B>, options: GrpcOptions) -> Arc<Server<B>> {
+        let turns = Turns::new();
+        Arc::new(Server {
+            front,
+            options,
+            turns,
+        })
+    }
 }
 
 /// The state that the calls of one connection share.
@@ -145,6 +159,7 @@ pub(super) async fn run<B: Backend, S, C>(
     };
     if tokio::task::coop::unconstrained(driving).await == Close::InOrder {
         driver.calls.clear();
+        driver.turn = Turn::default();
         // The client may have gone, or not read.
         let _ = Box::pin(timeout(CLOSE_TIME, driver.connection.close())).await;
     }
@@ -205,6 +220,9 @@ struct Driver<B, S, C, F> {
     waker: Waker,
     /// Calls that have started or ended in this poll of the task.
     turn_calls: usize,
+    /// Those that have started; `None` while the connection waits for its turn to start any.
+    turn_starts: Option<u32>,
+    turn: Turn,
 }
 
 impl<B, S, C, F> Driver<B, S, C, F>
@@ -230,14 +248,26 @@ where
             waker: Waker::from(local.clone()),
             local,
             turn_calls: 0,
+            turn_starts: None,
+            turn: Turn::default(),
         }
     }
 
     /// Ready when the connection has ended.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Close> {
+        let has_turn = self.turn.poll_begin(&self.link.server.turns, cx).is_ready();
+        (self.turn_calls, self.turn_starts) = (0, has_turn.then_some(0));
+        let reads = self.connection.reads();
+        let closed = self.rounds(cx);
+        if let Some(calls) = self.turn_starts {
+            self.turn.end(calls, self.connection.reads() > reads, cx);
+        }
+        closed
+    }
+
+    fn rounds(&mut self, cx: &mut Context<'_>) -> Poll<Close> {
         let waker = self.waker.clone();
         let mut inner = Context::from_waker(&waker);
-        self.turn_calls = 0;
         for _ in 0..ROUNDS_MAX {
             self.local.begin(cx.waker());
             if let Poll::Ready(close) = self.round(&mut inner) {
@@ -259,7 +289,8 @@ where
         // The socket is read again only after all requests that were read before have started, which
         // slows a client that is faster than the server. But one that is behind with its responses
         // has to be heard when it enlarges its windows.
-        let reads = !self.connection.has_requests() || self.is_behind();
+        let has_turn = self.turn_starts.is_some();
+        let reads = has_turn && (!self.connection.has_requests() || self.is_behind());
         if reads {
             let read = self.connection.poll_read(cx, |head| self.link.read(head));
             if let Poll::Ready(ended) = read {
@@ -273,7 +304,7 @@ where
         }
         self.run_calls(cx);
         let written = self.connection.poll_write(cx);
-        if !reads || self.may_start() {
+        if (has_turn && !reads) || self.may_start() {
             cx.waker().wake_by_ref();
         }
         written.map(|ended| self.close(&ended))
@@ -297,7 +328,7 @@ where
     }
 
     fn may_start(&self) -> bool {
-        self.connection.has_requests() && !self.is_behind()
+        self.turn_starts.is_some() && self.connection.has_requests() && !self.is_behind()
     }
 
     /// Starts calls and polls them, until none has anything to do or the turn is over.
@@ -326,6 +357,7 @@ where
                 return;
             };
             self.turn_calls += 1;
+            self.turn_starts = self.turn_starts.map(|calls| calls + 1);
             match request {
                 Request::Call(head) => {
                     let call = (self.serve)(self.link.clone(), head, body, responder);

@@ -122,8 +122,8 @@ struct Stream {
 
 /// Connects a client with the given windows to a server that runs each call as [`Numbers`].
 async fn client(source: &Arc<Source>, stream_window: u32, window: u32) -> Client {
-    let server = Arc::new(Server {
-        front: Front::new(
+    let server = Server::new(
+        Front::new(
             Fake::default(),
             tenet_api::Options {
                 slow_request: Duration::from_secs(60),
@@ -132,11 +132,11 @@ async fn client(source: &Arc<Source>, stream_window: u32, window: u32) -> Client
                 tracer: None,
             },
         ),
-        options: GrpcOptions {
+        GrpcOptions {
             keepalive_interval: Duration::ZERO,
             ..GrpcOptions::default()
         },
-    });
+    );
     let source = source.clone();
     let serve = move |link: Arc<Link<Fake>>, head, body, responder| {
         let source = source.clone();

@@ -25,6 +25,7 @@ mod outbound;
 mod outbox;
 mod sides;
 mod trailers;
+mod turns;
 mod waker;
 mod watch;
 mod web;
