@@ -6,7 +6,7 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::others;
-use super::scenario::{GROUPS, MANY_CLIENTS};
+use super::scenario::GROUPS;
 use super::server::Kind;
 use super::steal::Patience;
 use super::threads::THREADS;
@@ -483,8 +483,7 @@ impl Table {
 
 fn servers_table(raw: &Value) -> String {
     let mut table = Table::new(raw);
-    let scenarios = by_scenario(raw);
-    for (scenario, all) in &scenarios {
+    for (scenario, all) in by_scenario(raw) {
         let mut runs = all.clone();
         if scenario.starts_with("gets of a user") {
             let kept = keep_undisturbed(&mut runs);
@@ -503,14 +502,6 @@ fn servers_table(raw: &Value) -> String {
             let cell = |server: &str| failed(server).map(|percent| format!("{percent:.1} %"));
             table.row([scenario, "failed"], None, cell);
         }
-    }
-    if let Some((name, many)) = scenarios
-        .iter()
-        .find(|(name, _)| name.ends_with(MANY_CLIENTS))
-    {
-        let kept = |server: &str| throughput_kept(many, &scenarios, server);
-        let cell = |server: &str| kept(server).map(|of| format!("{of:.2}"));
-        table.row([name, OVER_PEAK.name], None, cell);
     }
     table.text
 }
@@ -574,16 +565,6 @@ fn failed_percent(reports: &[&Value]) -> Option<f64> {
     let answers = reports.iter().filter_map(|one| one["answers"].as_u64());
     let all = failed + answers.sum::<u64>();
     (all > 0).then(|| failed as f64 * 100.0 / all as f64)
-}
-
-/// The throughput of puts with `many` clients, relative to the highest.
-fn throughput_kept(many: &Runs<'_>, scenarios: &[(&str, Runs<'_>)], server: &str) -> Option<f64> {
-    let median = |runs: &Runs<'_>| spread_of(&THROUGHPUT, runs, server).map(|spread| spread.median);
-    let puts = scenarios.iter().filter(|(name, _)| name.contains("put, "));
-    let peak = puts
-        .filter_map(|(_, runs)| median(runs))
-        .fold(0.0, f64::max);
-    Some(median(many)? / peak)
 }
 
 /// The median, minimum and maximum.
@@ -686,10 +667,6 @@ mod tests {
             "{text}"
         );
         assert!(text.contains("failed | 0.0 % | 10.0 % | – |"), "{text}");
-        assert!(
-            text.contains("throughput over own peak | 0.90 | 0.50 | – |"),
-            "{text}"
-        );
     }
 
     #[test]

@@ -203,12 +203,9 @@ pub(super) const GROUPS: &[Group] = &[
     },
 ];
 
-/// Ends the name of a scenario whose throughput is compared with the highest of a server.
-pub(super) const MANY_CLIENTS: &str = "x 16,000 clients";
-
 /// The scenarios of [`steady`] with the arguments of the load generator. The first ones put the
 /// keys that the later ones read.
-pub(super) const STEADY: &[(&str, &str)] = &[
+const STEADY: &[(&str, &str)] = &[
     (
         "put, 8 connections x 1,000 clients",
         "put --conns 8 --clients 1000",
