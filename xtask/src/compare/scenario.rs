@@ -238,7 +238,7 @@ const STEADY: &[(&str, &str)] = &[
     ),
     (
         "event for one of 2,000 watchers of a key, 10 connections",
-        "watch --watchers 2000 --conns 10 --clients 100 --key-space-size 1",
+        "watch --watchers 2000 --conns 10 --clients 100 --await-events --key-space-size 1",
     ),
 ];
 
