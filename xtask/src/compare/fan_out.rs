@@ -9,7 +9,7 @@ use crate::repo::Repo;
 /// What stands above the table.
 pub(super) const METHOD: &str = "\
 1,000 watches of one key share 10 connections. Values have 256 bytes. An operation is an event, and its latency counts from when the put was due. Each row has a new server.
-With \"100 puts under way\", a put waits until as many events have arrived as an earlier one has caused. With \"as many puts as can be\", and in [steady](#steady), puts can outrun the watchers.
+With \"100 puts under way\", a put waits until as many events have arrived as an earlier one has caused. With \"as many puts as can be\", puts can outrun the watchers.
 In both rows the load generator limits Tenet's rate. Without the wait, some of its connections fall seconds behind, which sets p99. That depends on the receive buffers that Linux picks: it does not happen with `net.ipv4.tcp_rmem=\"4096 4194304 4194304\"`.
 The Go clients are ten processes with the official client (`interop/go/cmd/fanout`). Together they have one core, too little for a response per event.
 

@@ -335,7 +335,7 @@ Measured like the [costs](#costs). The collector is the empty server, on the cor
 ";
 
 const STEADY: &str = "\
-In the last scenario, puts do not wait for the watchers, and the load generator limits the rate of Tenet's events. So the more puts a server takes, the longer events wait: for their latency, see [fan-out](#fan-out).
+The last scenario has 100 puts under way, as in [fan-out](#fan-out). The load generator limits the rate of Tenet's events, and they wait for it.
 
 ";
 
