@@ -1,4 +1,4 @@
-//! Our client with the server of the `h2` crate, and with bytes that are no HTTP/2.
+//! Our client with the server of the `h2` crate, with frames written by hand, and with bytes that are no HTTP/2.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -8,7 +8,7 @@ use http::{HeaderMap, Request, Response};
 use proptest::prelude::*;
 use std::time::Duration;
 use tenet_http2::client::{Client, Failure, Received, ResponseFields, Stream, Windows};
-use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -204,16 +204,132 @@ async fn fields_beyond_a_frame_are_rejected() {
     assert!(matches!(own, Err(Failure::LongFields)));
 }
 
-/// How a call ends whose server sends its settings and these bytes, and then closes the connection.
+const DATA: u8 = 0;
+const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
+const SETTINGS: u8 = 4;
+const PING: u8 = 6;
+const GOAWAY: u8 = 7;
+const WINDOW_UPDATE: u8 = 8;
+const CONTINUATION: u8 = 9;
+const END_STREAM: u8 = 1;
+const ACK: u8 = 1;
+const END_HEADERS: u8 = 4;
+const PADDED: u8 = 8;
+
+/// A server whose frames are written by hand.
+struct ByHand(DuplexStream);
+
+impl ByHand {
+    /// With the default settings, and a client that has opened the streams 1 and 3.
+    async fn new() -> (ByHand, [Stream<Lines>; 2]) {
+        let (near, far) = duplex(1 << 21);
+        let (mut server, client) = (ByHand(far), client_on(near));
+        server.exchange(&frame(SETTINGS, 0, 0, &[])).await;
+        let streams = [client.open(None).await, client.open(None).await];
+        server.exchange(&[]).await;
+        (server, streams.map(Result::unwrap))
+    }
+
+    /// Sends bytes, and returns what the client has sent until it is idle.
+    async fn exchange(&mut self, bytes: &[u8]) -> Vec<u8> {
+        self.0.write_all(bytes).await.unwrap();
+        let mut sent = Vec::new();
+        let _ = timeout(IDLE, self.0.read_to_end(&mut sent)).await;
+        sent
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ping_is_answered_and_an_answer_is_not() {
+    let (mut server, _streams) = ByHand::new().await;
+    let [ping, answer] = [0, ACK].map(|flags| frame(PING, flags, 0, b"12345678"));
+    assert_eq!(server.exchange(&ping).await, answer);
+    assert_eq!(server.exchange(&answer).await, b"");
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_settings_change_the_windows_of_open_streams() {
+    let (mut server, [mut stream, _other]) = ByHand::new().await;
+    let window = |bytes| frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 0, bytes]);
+    let acknowledged = frame(SETTINGS, ACK, 0, &[]);
+    assert_eq!(server.exchange(&window(2)).await, acknowledged);
+    stream.send(b"abcde", true);
+    assert_eq!(server.exchange(&[]).await, frame(DATA, 0, 1, b"ab"));
+    let rest = [acknowledged, frame(DATA, END_STREAM, 1, b"cde")].concat();
+    assert_eq!(server.exchange(&window(5)).await, rest);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_request_announces_a_smaller_table() {
+    let (near, far) = duplex(1 << 10);
+    let (mut server, client) = (ByHand(far), client_on(near));
+    let no_table = frame(SETTINGS, 0, 0, &[0, 1, 0, 0, 0, 0]);
+    server.exchange(&no_table).await;
+    let _stream = client.open(None).await.unwrap();
+    let sent = server.exchange(&[]).await;
+    assert_eq!((sent[3], sent[9]), (HEADERS, 0x20));
+}
+
+#[tokio::test(start_paused = true)]
+async fn padding_does_not_use_up_the_window_of_a_stream() {
+    let (mut server, _streams) = ByHand::new().await;
+    let padding = frame(DATA, PADDED, 1, &[&[249][..], &[0; 249]].concat());
+    let update = frame(WINDOW_UPDATE, 0, 1, &3_500_u32.to_be_bytes());
+    assert_eq!(server.exchange(&padding.repeat(14)).await, update);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_fails_the_streams_that_the_server_has_not_taken() {
+    let (mut server, [mut taken, mut later]) = ByHand::new().await;
+    let last = [0, 0, 0, 1, 0, 0, 0, 11];
+    server.exchange(&frame(GOAWAY, 0, 0, &last)).await;
+    let outcome = response_of(&mut later).await;
+    assert!(
+        matches!(outcome, Err(Failure::GoingAway(11))),
+        "{outcome:?}"
+    );
+    server.exchange(&frame(DATA, END_STREAM, 1, b"a")).await;
+    assert_eq!(response_of(&mut taken).await.unwrap().0, b"a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn bytes_before_a_reset_are_delivered_first() {
+    let (mut server, [mut stream, _other]) = ByHand::new().await;
+    let frames = [frame(DATA, 0, 1, b"a"), frame(RST_STREAM, 0, 1, &[0; 4])];
+    server.exchange(&frames.concat()).await;
+    assert!(matches!(stream.receive().await, Ok(Received::Data(data)) if data == b"a"[..]));
+    assert!(matches!(stream.receive().await, Err(Failure::Reset(0))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_outlasts_its_response_sends_nothing_but_a_reset() {
+    let (mut server, [mut stream, _other]) = ByHand::new().await;
+    server.exchange(&frame(DATA, END_STREAM, 1, &[])).await;
+    stream.send(b"a", true);
+    drop(stream);
+    let canceled = frame(RST_STREAM, 0, 1, &[0, 0, 0, 8]);
+    assert_eq!(server.exchange(&[]).await, canceled);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fields_of_a_dropped_stream_enter_the_table() {
+    let (mut server, [dropped, mut stream]) = ByHand::new().await;
+    drop(dropped);
+    let ends = END_HEADERS | END_STREAM;
+    let entered = frame(HEADERS, ends, 1, b"\x40\x01a\x01b");
+    let newest_entry = frame(HEADERS, ends, 3, &[0x80 | 62]);
+    server.exchange(&[entered, newest_entry].concat()).await;
+    assert_eq!(response_of(&mut stream).await.unwrap().1, ["a=b"]);
+}
+
+/// How a call ends whose server sends these bytes, and then closes the connection.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn outcome_after(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), Failure> {
-    let (near, mut far) = duplex(1 << 20);
-    let client = client_on(near);
-    far.write_all(&frame(4, 0, 0, &[])).await.unwrap();
-    let mut stream = client.open(None).await.unwrap();
+    let (ByHand(mut socket), [mut stream, _other]) = ByHand::new().await;
     stream.send(&[0; 70_000], true);
-    far.write_all(bytes).await.unwrap();
-    far.shutdown().await.unwrap();
+    socket.write_all(bytes).await.unwrap();
+    socket.shutdown().await.unwrap();
     response_of(&mut stream).await
 }
 
@@ -227,8 +343,15 @@ fn a_server_that_breaks_the_protocol_is_named_as_the_cause() {
     let text = |bytes: &[u8]| outcome_after(bytes).unwrap_err().to_string();
     assert_eq!(text(b""), "the server has closed the connection");
     assert!(text(b"HTTP/1.1 400 Bad Request").starts_with("the server does not speak HTTP/2"));
-    assert!(text(&frame(0, 1, 1, &[0; 10_001])).ends_with("data exceeds a window"));
-    let padded = outcome_after(&frame(0, 0x9, 1, b"\x02abc\0\0"));
+    assert!(text(&frame(DATA, END_STREAM, 1, &[0; 10_001])).ends_with("data exceeds a window"));
+    let in_block = |rest: Vec<u8>| text(&[frame(HEADERS, 0, 1, &[]), rest].concat());
+    for other in [frame(DATA, 0, 1, &[]), frame(CONTINUATION, 0, 3, &[])] {
+        assert!(in_block(other).ends_with("a header block is interrupted"));
+    }
+    let endless = frame(CONTINUATION, 0, 1, &[0; 16_384]).repeat(100);
+    assert!(in_block(endless).ends_with("a header block is too long"));
+    assert!(text(&frame(CONTINUATION, 0, 1, &[])).ends_with("a frame is out of place"));
+    let padded = outcome_after(&frame(DATA, PADDED | END_STREAM, 1, b"\x02abc\0\0"));
     assert_eq!(padded.unwrap().0, b"abc");
 }
 
