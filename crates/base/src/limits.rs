@@ -230,6 +230,8 @@ pub const WATCH_STEP_CHANGES: usize = 10_000;
 /// Watchers that a stream removes or notifies before the applier may route changes again. A stream with more
 /// is closed on a thread that may be busy for long.
 pub const WATCH_STEP_WATCHERS: usize = 256;
+/// Watchers of a stream that get their changes under one lock of its inbox, for which the stream may wait.
+pub const WATCH_ROUTED_PER_LOCK_MAX: usize = 64;
 /// Steps of watches that catch up which are kept for other watches of the same keys.
 pub const WATCH_KEPT_STEPS_MAX: usize = 32;
 /// Bytes of the events of such a step. Only a large revision makes one larger, and then it is not kept.

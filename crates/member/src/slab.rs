@@ -3,6 +3,7 @@
 //! They grow in chunks. A vector of millions would be copied under a lock that the applier needs.
 
 use std::ops::{Index, IndexMut};
+use tenet_base::cache_lines::prefetch;
 
 const CHUNK_LEN: usize = if cfg!(test) { 4 } else { 1_024 };
 
@@ -97,6 +98,11 @@ impl<T> Slab<T> {
     pub(crate) fn get_mut(&mut self, at: u32) -> &mut T {
         let value = self.places[at].as_mut();
         value.unwrap_or_else(|| panic!("no value has number {at}"))
+    }
+
+    /// Prefetches a value. [`Slab::get`] would read whether it is there.
+    pub(crate) fn prefetch(&self, at: u32) {
+        prefetch(&self.places[at]);
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {

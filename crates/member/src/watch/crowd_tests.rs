@@ -1,11 +1,36 @@
-//! Streams with many watches, which end together.
+//! Streams with many watches, which are routed to and end together.
 
 use super::*;
-use tenet_base::limits::WATCH_STEP_WATCHERS;
+use tenet_base::limits::{WATCH_ROUTED_PER_LOCK_MAX, WATCH_STEP_WATCHERS};
 
 fn send(session: &mut WatchSession, request: RequestUnion) {
     let request_union = Some(request);
     session.request(WatchRequest { request_union }, &AuthInfo::Member);
+}
+
+#[test]
+fn each_watch_of_a_key_gets_a_change_once_however_its_stream_alternates_with_others() {
+    const MOST: usize = WATCH_ROUTED_PER_LOCK_MAX;
+    let mut world = World::new(1);
+    let (mut sessions, mut counts) = ([world.hub.open(), world.hub.open()], [0, 0]);
+    for (turn, count) in [1, 1, MOST, MOST + 1, 2 * MOST + 1, 1]
+        .into_iter()
+        .enumerate()
+    {
+        for _ in 0..count {
+            watch_key(&mut sessions[turn % 2], "a", &AuthInfo::Member);
+        }
+        counts[turn % 2] += count as i64;
+    }
+    world.put_each(&["a"], 1);
+    world.publish();
+    for (session, count) in sessions.iter_mut().zip(counts) {
+        let all = responses(session);
+        let seen = all
+            .iter()
+            .flat_map(|one| one.events.iter().map(|_| one.watch_id));
+        assert!(seen.eq(0..count));
+    }
 }
 
 #[test]

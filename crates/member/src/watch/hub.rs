@@ -14,13 +14,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
-use tenet_base::cache_lines::prefetch;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::world::SplitMix64;
 use tenet_base::{Revision, Rng as _, limits};
 use tenet_mvcc::{Event, Interest, InterestIndex, View};
 use tenet_state::StateViews;
 use tenet_store::ReadMode;
+
+/// How far ahead the watchers of a change are prefetched.
+const PREFETCH_WATCHERS: usize = 8;
 
 /// The options of watches.
 #[derive(Clone, Copy, Debug)]
@@ -222,6 +224,19 @@ impl Watcher {
     /// Whether it wants a change like `event` at a revision.
     fn wants(&self, event: &Event, revision: i64) -> bool {
         !self.lagging && revision >= self.min_revision && self.filter.passes(event)
+    }
+
+    /// Takes what a touched watcher wants, for its inbox.
+    fn take_part<'a>(&'a mut self, source: &'a Arc<Source>, routed_before: i64) -> Routed<'a> {
+        self.quiet = false;
+        Routed {
+            watch: self.watch,
+            changes: self.part.take().expect("touched"),
+            source,
+            bytes: std::mem::take(&mut self.part_bytes),
+            tail: &mut self.tail,
+            routed_before,
+        }
     }
 }
 
@@ -465,7 +480,7 @@ impl Hub {
             std::mem::swap(&mut groups, &mut before);
             groups.clear();
             index.each_group(&event.key, |slots| {
-                prefetch(self.watchers.get(slots[0]));
+                self.watchers.prefetch(slots[0]);
                 groups.push(slots);
             });
             let first = |slots: &&[u32]| slots[0];
@@ -488,13 +503,18 @@ impl Hub {
         let Some(Run { event, last, bytes }) = run else {
             return;
         };
-        for &slot in groups.iter().copied().flatten() {
-            let watcher = self.watchers.get_mut(slot);
-            if watcher.wants(&event, last) {
-                let first = event.revision.0.max(watcher.min_revision);
-                watcher.part = Some(Changes::Run { first, last });
-                watcher.part_bytes = bytes;
-                self.touched.push(slot);
+        for slots in groups {
+            for (at, &slot) in slots.iter().enumerate() {
+                if let Some(&later) = slots.get(at + PREFETCH_WATCHERS) {
+                    self.watchers.prefetch(later);
+                }
+                let watcher = self.watchers.get_mut(slot);
+                if watcher.wants(&event, last) {
+                    let first = event.revision.0.max(watcher.min_revision);
+                    watcher.part = Some(Changes::Run { first, last });
+                    watcher.part_bytes = bytes;
+                    self.touched.push(slot);
+                }
             }
         }
         self.flush(source, wakes);
@@ -526,28 +546,22 @@ impl Hub {
 
     /// Puts the changes of one revision or run into the inboxes of the touched watchers.
     fn flush(&mut self, source: &Arc<Source>, wakes: &mut Vec<Waker>) {
-        for slot in self.touched.drain(..) {
-            let watcher = self.watchers.get_mut(slot);
-            let changes = watcher.part.take().expect("touched");
-            watcher.quiet = false;
-            let routed = Routed {
-                watch: watcher.watch,
-                changes,
-                source,
-                bytes: std::mem::take(&mut watcher.part_bytes),
-                tail: &mut watcher.tail,
-                routed_before: self.routed,
-            };
-            let watches = self.sessions.get(watcher.session).watches;
-            if !watcher
-                .inbox
-                .push_changes(routed, watches, self.now_ms, wakes)
-            {
-                watcher.lagging = true;
-                self.lagging += 1;
-                let (watch, (revision, _)) = (watcher.watch, changes.revisions());
-                let item = Item::Behind { watch, revision };
-                watcher.inbox.push(item, self.now_ms, wakes);
+        let mut touched = self.touched.drain(..).peekable();
+        while let Some(&first) = touched.peek() {
+            let number = self.watchers.get(first).session;
+            let session = self.sessions.get(number);
+            let mut inbox = session.inbox.lock();
+            for _ in 0..limits::WATCH_ROUTED_PER_LOCK_MAX {
+                let has_inbox = |slot: &u32| self.watchers.get(*slot).session == number;
+                let Some(slot) = touched.next_if(has_inbox) else {
+                    break;
+                };
+                let watcher = self.watchers.get_mut(slot);
+                let routed = watcher.take_part(source, self.routed);
+                if !inbox.push_changes(routed, session.watches, self.now_ms, wakes) {
+                    watcher.lagging = true;
+                    self.lagging += 1;
+                }
             }
         }
     }

@@ -7,7 +7,7 @@
 
 use super::places::{Changes, Places};
 use super::source::Source;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
@@ -119,6 +119,42 @@ impl Contents {
         wakes.extend(self.waker.take());
     }
 
+    fn push_sealing(&mut self, item: Item, now_ms: u64, wakes: &mut Vec<Waker>) {
+        self.push(item, now_ms, wakes);
+        self.sealed = self.end();
+    }
+
+    /// Like [`Inbox::push`] for changes. If too many are queued for a session with so many `watches`, it queues
+    /// [`Item::Behind`] instead and returns false.
+    pub(super) fn push_changes(
+        &mut self,
+        mut routed: Routed<'_>,
+        watches: usize,
+        now_ms: u64,
+        wakes: &mut Vec<Waker>,
+    ) -> bool {
+        if self.grow(&mut routed).is_some() {
+            return true;
+        }
+        let (watch, (revision, _)) = (routed.watch, routed.changes.revisions());
+        if self.changes >= limits::WATCH_CHANGES_WAITING_MAX + 2 * watches {
+            self.push_sealing(Item::Behind { watch, revision }, now_ms, wakes);
+            return false;
+        }
+        *routed.tail = Some(Tail {
+            position: self.end(),
+            revision,
+            bytes: routed.bytes,
+        });
+        let item = Item::Changes {
+            watch,
+            places: Places::new(routed.changes),
+            source: Arc::clone(routed.source),
+        };
+        self.push(item, now_ms, wakes);
+        true
+    }
+
     /// Adds changes to the last item of their watch. `None` if they need one of their own.
     fn grow(&mut self, next: &mut Routed<'_>) -> Option<()> {
         let tail = next.tail.as_mut()?;
@@ -162,39 +198,12 @@ impl Inbox {
     /// Adds an item without changes. The waker for it is added to `wakes`, to be called once no lock
     /// is held.
     pub(super) fn push(&self, item: Item, now_ms: u64, wakes: &mut Vec<Waker>) {
-        let mut contents = self.0.lock();
-        contents.push(item, now_ms, wakes);
-        contents.sealed = contents.end();
+        self.0.lock().push_sealing(item, now_ms, wakes);
     }
 
-    /// Like [`Inbox::push`] for changes. Returns false if too many are queued for a session with so
-    /// many `watches`.
-    pub(super) fn push_changes(
-        &self,
-        mut routed: Routed<'_>,
-        watches: usize,
-        now_ms: u64,
-        wakes: &mut Vec<Waker>,
-    ) -> bool {
-        let mut contents = self.0.lock();
-        if contents.grow(&mut routed).is_some() {
-            return true;
-        }
-        if contents.changes >= limits::WATCH_CHANGES_WAITING_MAX + 2 * watches {
-            return false;
-        }
-        *routed.tail = Some(Tail {
-            position: contents.end(),
-            revision: routed.changes.revisions().0,
-            bytes: routed.bytes,
-        });
-        let item = Item::Changes {
-            watch: routed.watch,
-            places: Places::new(routed.changes),
-            source: Arc::clone(routed.source),
-        };
-        contents.push(item, now_ms, wakes);
-        true
+    /// Locks it for the changes of several watches.
+    pub(super) fn lock(&self) -> MutexGuard<'_, Contents> {
+        self.0.lock()
     }
 
     /// The next item.
