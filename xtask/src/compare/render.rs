@@ -251,15 +251,15 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `many-clients` and `threads` it has Tenet's own HTTP/2. The other groups were measured with the `h2` library, with which it took about as much CPU time as Tenet, and could limit Tenet's rates.
-In those three, and in `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `distance`, `overload`, `lists`, `store`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `many-clients`, `threads` and `routing` it has Tenet's own HTTP/2. The other groups were measured with the `h2` library, with which it took about as much CPU time as Tenet, and could limit Tenet's rates.
+In those four, and in `million`, `watches`, `fan-out`, `lease`, `cluster`, `renewals`, `distance`, `overload`, `lists`, `store`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `costly-writes`, `queues` and `stalls`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
 The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that commit (`--earlier`).
 The speed of a shared machine changes by a factor of two or more within an hour, so compare the servers of one row, not the times of different groups.
 A run with errors shows how many operations failed, as a part of all.
-On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster`, `threads`, `leased-keys`, the first three scenarios of `objects` and the transactions of `key-forms` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
+On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster`, `threads`, `routing`, `leased-keys`, the first three scenarios of `objects` and the transactions of `key-forms` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
 A host with a CPU quota also stops the whole machine, for about 10 ms in every 100, once both cores and the disk are busy. That does not all show as steal, and it can give the faster server the worse p99: see one client in `cluster`. With the load generator on the servers' core, Tenet's p99 is below that of c74b4c4 there.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
@@ -293,7 +293,8 @@ fn section(raw: &Value) -> String {
         Some("costs") => costs_table(COSTS, raw),
         Some("tracing") => costs_table(TRACING, raw),
         Some("pgo") => costs_table(PGO, raw),
-        Some("threads") => threads_table(raw),
+        Some("threads") => threads_table(BY_THREAD, &[], raw),
+        Some("routing") => threads_table(super::routing::METHOD, &["lagging"], raw),
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("steady") => STEADY.to_owned() + &servers_table(raw),
         Some("many-clients") => super::many_clients::METHOD.to_owned() + &servers_table(raw),
@@ -368,10 +369,10 @@ An earlier commit skips the rows with 1 to 1,000 clients, so its index has less 
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
 ";
 
-fn threads_table(raw: &Value) -> String {
-    let columns = [&["batch"], &THREADS[..], &["ceiling"]].concat();
+fn threads_table(method: &str, more: &[&str], raw: &Value) -> String {
+    let columns = [&["batch"], &THREADS[..], &["ceiling"], more].concat();
     let (names, rule) = (columns.join(" | "), "---|".repeat(columns.len()));
-    let mut text = format!("{BY_THREAD}\n| scenario | {names} |\n|---|{rule}\n");
+    let mut text = format!("{method}\n| scenario | {names} |\n|---|{rule}\n");
     for (scenario, mut runs) in by_scenario(raw) {
         let earlier = runs.remove_entry(Kind::Earlier.name());
         let beside = format!("the same at {}", string(&raw["earlier"]));

@@ -7,8 +7,8 @@ use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
     aged, bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists,
-    many_clients, objects, others, overload, queues, recovery, renewals, stalls, store, threads,
-    users,
+    many_clients, objects, others, overload, queues, recovery, renewals, routing, stalls, store,
+    threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -142,6 +142,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "threads",
         kinds: &[Kind::Tenet, Kind::Earlier],
         run: threads::threads,
+    },
+    Group {
+        name: "routing",
+        kinds: &[Kind::Tenet, Kind::Earlier],
+        run: routing::routing,
     },
     Group {
         name: "key-forms",

@@ -426,6 +426,12 @@ impl Server {
             .unwrap_or(f64::NAN)
     }
 
+    /// Its watchers that read the history to catch up.
+    pub(super) fn lagging_watchers(&self) -> f64 {
+        self.metric("etcd_debugging_mvcc_slow_watcher_total")
+            .unwrap_or(f64::NAN)
+    }
+
     /// The compactions that it has finished since its start.
     pub(super) fn compactions(&self) -> f64 {
         self.metric("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")

@@ -44,16 +44,6 @@ pub(super) fn threads(
     let mut measured = vec![in_cluster(repo, contender, bench, time)?];
     let members = contender.start_members(repo, 1)?;
     let server = &members[0];
-    let watch = "watch --watchers 1000 --conns 10 --clients 1000 --key-space-size 1";
-    measured.push(Measured {
-        scenario: "put with its events for 1,000 watchers, 1,000 clients",
-        report: by_thread(
-            &members,
-            bench,
-            &format!("{watch} --duration {time}"),
-            1_000.0,
-        )?,
-    });
     let mut run = |scenario: String, words: String| {
         let report = by_thread(&members, bench, &words, 1.0)?;
         let scenario = scenario.leak();
