@@ -1,5 +1,9 @@
 //! Our client with the server of the `h2` crate, with frames written by hand, and with bytes that are no HTTP/2.
 
+use crate::wire::{
+    CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS,
+    WINDOW_UPDATE, frame, number, setting,
+};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use h2::RecvStream;
@@ -204,17 +208,7 @@ async fn fields_beyond_a_frame_are_rejected() {
     assert!(matches!(own, Err(Failure::LongFields)));
 }
 
-const DATA: u8 = 0;
-const HEADERS: u8 = 1;
-const RST_STREAM: u8 = 3;
-const SETTINGS: u8 = 4;
-const PING: u8 = 6;
-const GOAWAY: u8 = 7;
-const WINDOW_UPDATE: u8 = 8;
-const CONTINUATION: u8 = 9;
-const END_STREAM: u8 = 1;
 const ACK: u8 = 1;
-const END_HEADERS: u8 = 4;
 const PADDED: u8 = 8;
 
 /// A server whose frames are written by hand.
@@ -251,7 +245,7 @@ async fn a_ping_is_answered_and_an_answer_is_not() {
 #[tokio::test(start_paused = true)]
 async fn new_settings_change_the_windows_of_open_streams() {
     let (mut server, [mut stream, _other]) = ByHand::new().await;
-    let window = |bytes| frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 0, bytes]);
+    let window = |bytes| setting(4, bytes);
     let acknowledged = frame(SETTINGS, ACK, 0, &[]);
     assert_eq!(server.exchange(&window(2)).await, acknowledged);
     stream.send(b"abcde", true);
@@ -264,7 +258,7 @@ async fn new_settings_change_the_windows_of_open_streams() {
 async fn the_next_request_announces_a_smaller_table() {
     let (near, far) = duplex(1 << 10);
     let (mut server, client) = (ByHand(far), client_on(near));
-    let no_table = frame(SETTINGS, 0, 0, &[0, 1, 0, 0, 0, 0]);
+    let no_table = setting(1, 0);
     server.exchange(&no_table).await;
     let _stream = client.open(None).await.unwrap();
     let sent = server.exchange(&[]).await;
@@ -275,7 +269,7 @@ async fn the_next_request_announces_a_smaller_table() {
 async fn padding_does_not_use_up_the_window_of_a_stream() {
     let (mut server, _streams) = ByHand::new().await;
     let padding = frame(DATA, PADDED, 1, &[&[249][..], &[0; 249]].concat());
-    let update = frame(WINDOW_UPDATE, 0, 1, &3_500_u32.to_be_bytes());
+    let update = number(WINDOW_UPDATE, 1, 3_500);
     assert_eq!(server.exchange(&padding.repeat(14)).await, update);
 }
 
@@ -296,7 +290,7 @@ async fn a_shutdown_fails_the_streams_that_the_server_has_not_taken() {
 #[tokio::test(start_paused = true)]
 async fn bytes_before_a_reset_are_delivered_first() {
     let (mut server, [mut stream, _other]) = ByHand::new().await;
-    let frames = [frame(DATA, 0, 1, b"a"), frame(RST_STREAM, 0, 1, &[0; 4])];
+    let frames = [frame(DATA, 0, 1, b"a"), number(RST_STREAM, 1, 0)];
     server.exchange(&frames.concat()).await;
     assert!(matches!(stream.receive().await, Ok(Received::Data(data)) if data == b"a"[..]));
     assert!(matches!(stream.receive().await, Err(Failure::Reset(0))));
@@ -308,7 +302,7 @@ async fn a_request_that_outlasts_its_response_sends_nothing_but_a_reset() {
     server.exchange(&frame(DATA, END_STREAM, 1, &[])).await;
     stream.send(b"a", true);
     drop(stream);
-    let canceled = frame(RST_STREAM, 0, 1, &[0, 0, 0, 8]);
+    let canceled = number(RST_STREAM, 1, 8);
     assert_eq!(server.exchange(&[]).await, canceled);
 }
 
@@ -333,11 +327,6 @@ async fn outcome_after(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), Failure> 
     response_of(&mut stream).await
 }
 
-fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
-    let [high, low] = (payload.len() as u16).to_be_bytes();
-    [&[0, high, low, kind, flags, 0, 0, 0, stream], payload].concat()
-}
-
 #[test]
 fn a_server_that_breaks_the_protocol_is_named_as_the_cause() {
     let text = |bytes: &[u8]| outcome_after(bytes).unwrap_err().to_string();
@@ -359,7 +348,7 @@ proptest! {
     #[test]
     fn a_call_ends_whatever_frames_arrive(
         frames in prop::collection::vec(
-            (0..11_u8, any::<u8>(), 0..3_u8, prop::collection::vec(any::<u8>(), 0..13)),
+            (0..11_u8, any::<u8>(), 0..3_u32, prop::collection::vec(any::<u8>(), 0..13)),
             0..8,
         ),
     ) {
