@@ -150,6 +150,35 @@ func TestALateProgressResponseSaysNothingAboutANewWatch(t *testing.T) {
 	}
 }
 
+func TestOnlyEtcdMayPassALateNotificationToTheNextWatchWithItsID(t *testing.T) {
+	const created = 125
+	for _, c := range []struct {
+		name, server    string
+		unclean, notify bool
+		notified        int64
+		broken          bool
+	}{
+		{"late", referenceName, true, false, created, false},
+		{"late, and the next watch asks for progress", referenceName, true, true, created, false},
+		{"from the tested server", "tested", true, false, created, true},
+		{"the ID is new", referenceName, false, false, created, true},
+		{"newer than the next watch", referenceName, true, false, created + 1, true},
+		{"newer than the next watch, and before its events", referenceName, true, true, created + 1, true},
+	} {
+		on := session{
+			peer: &peer{name: c.server}, watches: map[int64]*watch{}, unclean: map[int64]bool{1: c.unclean},
+			asked: &pb.WatchCreateRequest{StartRevision: 83, ProgressNotify: c.notify},
+		}
+		at := func(revision int64) *pb.ResponseHeader { return &pb.ResponseHeader{Revision: revision} }
+		on.take(&pb.WatchResponse{WatchId: 1, Header: at(created), Created: true})
+		on.take(&pb.WatchResponse{WatchId: 1, Header: at(c.notified)})
+		on.take(&pb.WatchResponse{WatchId: 1, Header: at(created + 1), Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: 83}}}})
+		if len(on.broken) > 0 != c.broken {
+			t.Errorf("%s: found %q, want violations: %v", c.name, on.broken, c.broken)
+		}
+	}
+}
+
 func TestStepsCanBeRepeatedFromSeedOrText(t *testing.T) {
 	at := moment{revision: 100, compacted: 20, chosen: 3, watches: []place{{1, 0, true}, {2, -5, false}}}
 	kinds := map[string]int{}

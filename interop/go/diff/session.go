@@ -73,6 +73,10 @@ type watch struct {
 	compacted bool
 	// It had all events when progress was last requested.
 	complete bool
+	// Progress notifications up to this revision may be those of an earlier watch with its ID: etcd
+	// keeps one that a cancellation overtook for the next watch with the ID, and after a restart it
+	// chooses the IDs of resumed watches again.
+	inherited int64
 }
 
 func (p *peer) open(number int) (*session, error) {
@@ -198,7 +202,11 @@ func (s *session) takeCreated(r *pb.WatchResponse) {
 		if from == 0 {
 			from = r.Header.GetRevision() + 1
 		}
-		s.watches[r.WatchId] = &watch{ask: s.asked, from: from, last: from - 1, settled: from - 1, openings: []int{0}}
+		w := &watch{ask: s.asked, from: from, last: from - 1, settled: from - 1, openings: []int{0}}
+		if s.peer.name == referenceName && s.unclean[r.WatchId] {
+			w.inherited = r.Header.GetRevision()
+		}
+		s.watches[r.WatchId] = w
 	}
 	s.asked = nil
 }
@@ -235,7 +243,7 @@ func (s *session) takeEvents(w *watch, r *pb.WatchResponse) {
 	id, revision := r.WatchId, r.Header.GetRevision()
 	if len(r.Events) == 0 {
 		switch {
-		case !w.ask.ProgressNotify:
+		case !w.ask.ProgressNotify && revision > w.inherited:
 			s.breaks("%d: a progress notification without asking for them", id)
 		case len(w.parts) > 0 || revision < w.newest:
 			s.breaks("%d: a progress notification for revision %d before all earlier events", id, revision)
@@ -265,7 +273,8 @@ func (s *session) takeEvents(w *watch, r *pb.WatchResponse) {
 	newest := w.last
 	for _, event := range whole {
 		at := event.GetKv().GetModRevision()
-		if at <= w.last || at < newest || at > revision || at <= w.told {
+		overtaken := at <= w.told && w.told > w.inherited
+		if at <= w.last || at < newest || at > revision || overtaken {
 			s.breaks("%d: an event of revision %d in a response of %d, after %d and progress to %d",
 				id, at, revision, newest, w.told)
 		}
