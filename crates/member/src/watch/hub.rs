@@ -173,7 +173,6 @@ pub(super) fn wake(wakes: Vec<Waker>) {
 pub(super) struct Watcher {
     pub(super) watch: WatchRef,
     pub(super) session: u32,
-    pub(super) inbox: Arc<Inbox>,
     pub(super) interest: Interest,
     /// Its position among the watchers with this interest.
     position: usize,
@@ -197,11 +196,10 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(session: u32, inbox: Arc<Inbox>, watch: WatchRef, of: &WatchSpec) -> Self {
+    pub(super) fn new(session: u32, watch: WatchRef, of: &WatchSpec) -> Self {
         Watcher {
             watch,
             session,
-            inbox,
             interest: of.interest.clone(),
             position: 0,
             filter: of.filter,
@@ -537,9 +535,8 @@ impl Hub {
             self.lagging += 1;
             let watch = watcher.watch;
             let revision = watcher.min_revision.max(routed + 1);
-            watcher
-                .inbox
-                .push(Item::Behind { watch, revision }, now_ms, wakes);
+            let inbox = &self.sessions.get(watcher.session).inbox;
+            inbox.push(Item::Behind { watch, revision }, now_ms, wakes);
         }
         self.routed = newest;
     }
@@ -600,25 +597,26 @@ impl Hub {
             if let Some((watch, revision)) = behind.remove(&watcher.watch.epoch) {
                 self.lagging += u64::from(!watcher.lagging);
                 watcher.lagging = true;
-                let item = Item::Behind { watch, revision };
-                watcher.inbox.push(item, now_ms, wakes);
+                let inbox = &self.sessions.get(watcher.session).inbox;
+                inbox.push(Item::Behind { watch, revision }, now_ms, wakes);
             }
         }
     }
 
     /// Queues a progress response after everything that was routed to the session, if all its
     /// watchers are up to date.
-    pub(super) fn progress_of_all(&mut self, slots: impl Iterator<Item = u32>) {
+    pub(super) fn progress_of_all(&self, slots: impl Iterator<Item = u32>) {
         let routed = self.routed;
-        let mut inbox = None;
+        let mut session = None;
         for slot in slots {
-            let watcher = self.watchers.get_mut(slot);
+            let watcher = self.watchers.get(slot);
             if !watcher.is_current(routed) && !planted(Incident::ProgressAhead) {
                 return;
             }
-            inbox = Some(Arc::clone(&watcher.inbox));
+            session = Some(watcher.session);
         }
-        if let Some(inbox) = inbox {
+        if let Some(session) = session {
+            let inbox = &self.sessions.get(session).inbox;
             let progress = Item::Progress {
                 watch: None,
                 revision: routed,
@@ -640,7 +638,8 @@ impl Hub {
                 watch: Some(watcher.watch),
                 revision: routed,
             };
-            watcher.inbox.push(progress, now_ms, &mut Vec::new());
+            let inbox = &self.sessions.get(watcher.session).inbox;
+            inbox.push(progress, now_ms, &mut Vec::new());
         }
         watcher.quiet = true;
     }

@@ -298,7 +298,7 @@ impl WatchSession {
             epoch: hub.new_epoch(),
         };
         let from = if start > 0 { start } else { revision + 1 };
-        let mut watcher = Watcher::new(self.number, Arc::clone(&self.inbox), watch, &spec);
+        let mut watcher = Watcher::new(self.number, watch, &spec);
         watcher.start_revision = start;
         let slot = hub.join(watcher, from, shared.options.progress_interval_ms);
         if from <= hub.routed {
