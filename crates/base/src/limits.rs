@@ -416,6 +416,12 @@ pub const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub const COLD_READS_MAX: usize = 16;
 /// Further reads that they begin meanwhile, all together, so that the medium works on several at once.
 pub const OVERLAPPED_READS_MAX: usize = 16;
+/// Bytes of the copies of records that are read again and again,
+pub const HOT_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// of one of them (a longer one takes more time to send than to read),
+pub const HOT_RECORD_BYTES_MAX: usize = 8 * 1024;
+/// and the records whose last read is remembered, at 8 bytes each.
+pub const HOT_RECORDS_MAX: usize = 256 * 1024;
 /// Files that wait to be closed in the background; further ones are closed at once.
 pub const FILES_CLOSING_MAX: usize = 1_024;
 /// Bytes of records that the store collects in one buffer.

@@ -21,6 +21,7 @@ mod directory;
 mod error;
 mod file;
 mod hints;
+mod hot;
 mod job;
 mod manifest;
 mod many;

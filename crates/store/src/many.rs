@@ -196,6 +196,29 @@ mod tests {
     }
 
     #[test]
+    fn a_record_in_demand_is_read_from_its_file_twice_for_all_views() {
+        let ((view, file), rev) = (stored(|| 1_000), Rev::new(101, 0));
+        let first = view.read(rev, ReadMode::Blocking).unwrap();
+        for mode in [ReadMode::Blocking, ReadMode::Cached, ReadMode::Blocking] {
+            assert_eq!(view.clone().read(rev, mode).unwrap(), first);
+        }
+        assert_eq!(file.lens(), [1_000; 2]);
+    }
+
+    #[test]
+    fn a_copy_is_not_given_out_if_it_or_its_record_is_damaged() {
+        let ((view, file), rev) = (stored(|| 1_000), Rev::new(101, 0));
+        let first = view.read(rev, ReadMode::Blocking);
+        view.hot.keep(rev, &[0; 1_000]);
+        assert_eq!(view.read(rev, ReadMode::Blocking), first);
+        assert_eq!(view.read(rev, ReadMode::Cached), first);
+        assert_eq!(file.lens(), [1_000; 2]);
+        view.sealed[0].segment.mark_damaged(1..2);
+        let error = view.read(rev, ReadMode::Blocking).unwrap_err();
+        assert!(error.to_string().contains("was found damaged"), "{error}");
+    }
+
+    #[test]
     fn neighbours_in_a_file_are_read_together() {
         for (mains, reads) in [
             (vec![102, 100, 101], vec![3_000]),

@@ -2,6 +2,7 @@
 
 use crate::directory::{Directory, DirectoryBuilder, SLOT_BYTES};
 use crate::file;
+use crate::hot::{Heat, HotRecords};
 use crate::{ReadError, ReadMode, Rev};
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
@@ -237,6 +238,25 @@ impl Segment {
                 self.check(at, &bytes)?;
                 Ok(bytes)
             }
+        }
+    }
+
+    /// Like [`Segment::data`], from a copy if there is one. That is checked like the bytes of the file.
+    pub(crate) fn data_or_copy(
+        &self,
+        at: usize,
+        mode: ReadMode,
+        hot: &HotRecords,
+    ) -> Result<Bytes, ReadError> {
+        let Data::File(stored) = &self.data else {
+            return self.data(at, mode);
+        };
+        self.reject_damaged(stored, at)?;
+        let rev = self.directory.rev(at);
+        match hot.find(rev, self.directory.span(at).len()) {
+            Heat::Cold => self.data(at, mode),
+            Heat::Hot(copy) if self.check(at, &copy).is_ok() => Ok(copy),
+            Heat::Warm | Heat::Hot(_) => self.data(at, mode).inspect(|data| hot.keep(rev, data)),
         }
     }
 

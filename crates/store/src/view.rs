@@ -1,5 +1,6 @@
 //! The readers' side of the store: an immutable list of segments.
 
+use crate::hot::HotRecords;
 use crate::overlap::Overlapped;
 use crate::segment::{Block, Place, Record, RecordInfo, Segment};
 use crate::{ReadError, ReadMode, RecordGroup, RecordSet, Records, Rev};
@@ -41,6 +42,7 @@ pub struct View {
     pub(crate) sealed: Arc<Vec<Placed>>,
     pub(crate) tail: Arc<Vec<Placed>>,
     pub(crate) overlapped: Overlapped,
+    pub(crate) hot: HotRecords,
 }
 
 /// A view that reads only what is in memory.
@@ -53,6 +55,7 @@ impl View {
             sealed: Arc::new(sealed),
             tail: Arc::default(),
             overlapped: Overlapped::default(),
+            hot: HotRecords::default(),
         }
     }
 
@@ -97,7 +100,7 @@ impl View {
             return Ok(None);
         };
         let segment = self.segment(number).expect("just found");
-        segment.data(at, mode).map(Some)
+        segment.data_or_copy(at, mode, &self.hot).map(Some)
     }
 
     /// The metadata of the record at `rev`, without reading it.

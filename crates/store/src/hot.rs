@@ -1,0 +1,321 @@
+//! Copies of the records that are read again and again, which spare a call of the system each time.
+//!
+//! A record is kept at its second read, so that a pass over many records pushes none out of the
+//! rings. The oldest copies are overwritten; one that is still in demand comes back at its next read.
+//!
+//! Invariants: the memory has a fixed bound; a reader never waits for another; a copy is returned
+//! only for its own revision. Nothing has to be removed, since a record never changes.
+//!
+//! It knows nothing of segments, nor whether a record still exists.
+
+use crate::Rev;
+use bytes::Bytes;
+use std::fmt;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tenet_base::limits::{HOT_BYTES_MAX, HOT_RECORD_BYTES_MAX, HOT_RECORDS_MAX};
+
+/// Parts with a lock each.
+const SHARDS: usize = 64;
+const RING_BYTES: usize = HOT_BYTES_MAX / SHARDS;
+/// Slots of a bucket, which fill a cache line.
+const WAYS: usize = 8;
+const BUCKETS: usize = HOT_RECORDS_MAX / SHARDS / WAYS;
+/// The revision in front of each copy.
+const HEADER_BYTES: usize = 12;
+const TAG_BITS: u32 = 16;
+
+const _: () = assert!(HEADER_BYTES + HOT_RECORD_BYTES_MAX <= RING_BYTES);
+
+/// The copies of a store. A clone shares them.
+#[derive(Clone)]
+pub(crate) struct HotRecords(Arc<[Mutex<Shard>]>);
+
+/// What is known of a record.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Heat {
+    /// It is not worth a copy.
+    Cold,
+    /// It was asked for a short while ago, and should be [kept](HotRecords::keep).
+    Warm,
+    /// Its bytes.
+    Hot(Bytes),
+}
+
+impl HotRecords {
+    /// Looks up a record of `len` bytes, and notes that it was asked for.
+    pub(crate) fn find(&self, rev: Rev, len: usize) -> Heat {
+        if len > HOT_RECORD_BYTES_MAX {
+            return Heat::Cold;
+        }
+        let address = Address::of(rev);
+        let Some(mut shard) = self.try_lock(address) else {
+            return Heat::Cold;
+        };
+        let (slot, is_known) = shard.touch(address);
+        let copy = slot
+            .start()
+            .and_then(|start| shard.ring.read(start, HEADER_BYTES + len));
+        match copy.and_then(|copy| copy.strip_prefix(&header(rev))) {
+            Some(data) => Heat::Hot(Bytes::copy_from_slice(data)),
+            None if is_known => Heat::Warm,
+            None => Heat::Cold,
+        }
+    }
+
+    /// Keeps a copy of a record that was found [warm](Heat::Warm).
+    pub(crate) fn keep(&self, rev: Rev, data: &[u8]) {
+        let address = Address::of(rev);
+        if let Some(mut shard) = self.try_lock(address) {
+            let start = shard.ring.write(&header(rev), data);
+            *shard.touch(address).0 = Slot::new(address.tag, Some(start));
+        }
+    }
+
+    /// The applier reads too, and must not wait for a thread that has lost its core.
+    fn try_lock(&self, address: Address) -> Option<MutexGuard<'_, Shard>> {
+        self.0[address.shard].try_lock().ok()
+    }
+}
+
+impl Default for HotRecords {
+    fn default() -> Self {
+        HotRecords((0..SHARDS).map(|_| Mutex::default()).collect())
+    }
+}
+
+impl fmt::Debug for HotRecords {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HotRecords").finish_non_exhaustive()
+    }
+}
+
+fn header(rev: Rev) -> [u8; HEADER_BYTES] {
+    let mut header = [0; HEADER_BYTES];
+    header[..8].copy_from_slice(&rev.main.to_le_bytes());
+    header[8..].copy_from_slice(&rev.sub.to_le_bytes());
+    header
+}
+
+/// Where the slot of a revision is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Address {
+    shard: usize,
+    bucket: usize,
+    /// Tells most revisions of a bucket apart. Never 0, the tag of an unused slot.
+    tag: u16,
+}
+
+impl Address {
+    fn of(rev: Rev) -> Address {
+        const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
+        let number = (rev.main as u64).wrapping_add(u64::from(rev.sub).wrapping_mul(GOLDEN));
+        let hash = (number ^ number >> 32).wrapping_mul(GOLDEN);
+        let bucket = (((hash >> 32) * (SHARDS * BUCKETS) as u64) >> 32) as usize;
+        Address {
+            shard: bucket % SHARDS,
+            bucket: bucket / SHARDS,
+            tag: ((hash >> TAG_BITS) as u16).max(1),
+        }
+    }
+}
+
+/// A tag, and the start of its copy in the stream of the ring, if it had one.
+#[derive(Clone, Copy, Default)]
+struct Slot(u64);
+
+impl Slot {
+    fn new(tag: u16, start: Option<u64>) -> Slot {
+        Slot(start.map_or(0, |start| start + 1) << TAG_BITS | u64::from(tag))
+    }
+
+    fn tag(self) -> u16 {
+        self.0 as u16
+    }
+
+    fn start(self) -> Option<u64> {
+        (self.0 >> TAG_BITS).checked_sub(1)
+    }
+}
+
+/// Slots, the one that was used last first.
+#[derive(Clone, Default)]
+#[repr(align(64))]
+struct Bucket([Slot; WAYS]);
+
+/// It takes no memory until it is used, and shares no cache line with another.
+#[derive(Default)]
+#[repr(align(64))]
+struct Shard {
+    buckets: Vec<Bucket>,
+    ring: Ring,
+}
+
+impl Shard {
+    /// The slot of an address, and whether it had one. If not, it gets the one that is unused the longest.
+    fn touch(&mut self, address: Address) -> (&mut Slot, bool) {
+        if self.buckets.is_empty() {
+            self.buckets = vec![Bucket::default(); BUCKETS];
+        }
+        let slots = &mut self.buckets[address.bucket].0;
+        let found = slots.iter().position(|slot| slot.tag() == address.tag);
+        let way = found.unwrap_or(WAYS - 1);
+        let slot = found.map_or(Slot::new(address.tag, None), |way| slots[way]);
+        slots.copy_within(..way, 1);
+        slots[0] = slot;
+        (&mut slots[0], found.is_some())
+    }
+}
+
+/// The last [`RING_BYTES`] of a stream of copies. No copy wraps around.
+#[derive(Default)]
+struct Ring {
+    bytes: Vec<u8>,
+    /// The length of the stream.
+    end: u64,
+}
+
+impl Ring {
+    /// Returns the start of the copy in the stream.
+    fn write(&mut self, header: &[u8], data: &[u8]) -> u64 {
+        let len = header.len() + data.len();
+        if span(self.end, len).end > RING_BYTES {
+            self.end = self.end.next_multiple_of(RING_BYTES as u64);
+        }
+        let span = span(self.end, len);
+        if self.bytes.len() < span.end {
+            self.bytes.reserve_exact(RING_BYTES - self.bytes.len());
+            self.bytes.resize(span.end, 0);
+        }
+        let (front, back) = self.bytes[span].split_at_mut(header.len());
+        front.copy_from_slice(header);
+        back.copy_from_slice(data);
+        let start = self.end;
+        self.end += len as u64;
+        start
+    }
+
+    /// The `len` bytes of the stream from `start` on, unless they are overwritten.
+    fn read(&self, start: u64, len: usize) -> Option<&[u8]> {
+        let is_whole = self.end - start <= RING_BYTES as u64;
+        self.bytes.get(span(start, len)).filter(|_| is_whole)
+    }
+}
+
+/// Where a part of the stream is in the ring.
+fn span(start: u64, len: usize) -> Range<usize> {
+    let start = (start % RING_BYTES as u64) as usize;
+    start..start + len
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::HashMap;
+    use tenet_base::Rng as _;
+    use tenet_base::world::SplitMix64;
+
+    /// Reads a record as a segment does. Returns whether it came from a copy.
+    fn read(hot: &HotRecords, rev: Rev, data: &[u8]) -> bool {
+        match hot.find(rev, data.len()) {
+            Heat::Hot(copy) => {
+                assert_eq!(copy, data, "{rev}");
+                return true;
+            }
+            Heat::Warm => hot.keep(rev, data),
+            Heat::Cold => {}
+        }
+        false
+    }
+
+    fn held_bytes(hot: &HotRecords) -> usize {
+        let shards = hot.0.iter().map(|shard| shard.lock().unwrap());
+        shards.map(|shard| shard.ring.bytes.capacity()).sum()
+    }
+
+    fn in_one_shard(revs: impl Iterator<Item = Rev>) -> impl Iterator<Item = Rev> {
+        revs.filter(|rev| Address::of(*rev).shard == 0)
+    }
+
+    #[test]
+    fn a_record_is_kept_at_its_second_read_unless_it_is_long() {
+        let (long, rev) = (HOT_RECORD_BYTES_MAX, Rev::new(5, 1));
+        for (len, is_kept) in [(0, true), (300, true), (long, true), (long + 1, false)] {
+            let hot = HotRecords::default();
+            let reads = [(); 4].map(|()| read(&hot, rev, &vec![7; len]));
+            assert_eq!(reads, [false, false, is_kept, is_kept], "{len}");
+        }
+    }
+
+    #[test]
+    fn records_that_fit_are_found_however_their_revisions_are_spread() {
+        let count = HOT_RECORDS_MAX as i64 / 4;
+        let spreads: [fn(i64) -> Rev; 4] = [
+            |at| Rev::new(at, 0),
+            |at| Rev::new(at << 12, 0),
+            |at| Rev::new(at / 128, at as u32 % 128),
+            |at| Rev::new(9, at as u32),
+        ];
+        for (number, spread) in spreads.into_iter().enumerate() {
+            let hot = HotRecords::default();
+            let pass = |()| {
+                (0..count)
+                    .filter(|at| read(&hot, spread(*at), b"v"))
+                    .count()
+            };
+            let [.., found] = [(); 3].map(pass);
+            assert!(found as i64 > count * 99 / 100, "{number}: {found}");
+        }
+    }
+
+    #[test]
+    fn a_long_pass_pushes_out_no_record_that_is_in_demand() {
+        let (hot, popular) = (HotRecords::default(), Rev::new(1, 0));
+        for main in 2..3 * HOT_RECORDS_MAX as i64 {
+            assert_eq!(read(&hot, popular, b"popular"), main > 3);
+            read(&hot, Rev::new(main, 0), &[7; 300]);
+        }
+    }
+
+    /// The rings wrap many times, with records that look like the header of another.
+    #[test]
+    fn a_copy_is_whole_or_gone_and_the_memory_has_its_bound() {
+        let mut rng = SplitMix64::new(1);
+        let revs = Vec::from_iter(in_one_shard((1..).map(|main| Rev::new(main, 0))).take(300));
+        let records = Vec::from_iter(revs.iter().map(|_| {
+            let other = header(revs[rng.below(300) as usize]);
+            other.repeat(rng.below((HOT_RECORD_BYTES_MAX / HEADER_BYTES) as u64) as usize)
+        }));
+        let hot = HotRecords::default();
+        let reads = (0..50_000).map(|_| rng.below(300) as usize);
+        let found = reads.filter(|at| read(&hot, revs[*at], &records[*at]));
+        assert!((10_000..30_000).contains(&found.count()));
+        assert_eq!(held_bytes(&hot), RING_BYTES);
+    }
+
+    #[test]
+    fn revisions_that_share_a_slot_do_not_get_each_others_copy() {
+        let (mut seen, mut rng) = (HashMap::new(), SplitMix64::new(1));
+        let mut shared = std::iter::repeat_with(|| {
+            let rev = Rev::new(rng.below(1 << 40) as i64, rng.below(100) as u32);
+            Some((seen.insert(Address::of(rev), rev)?, rev))
+        });
+        let (one, other) = shared.find_map(|pair| pair).unwrap();
+        let hot = HotRecords::default();
+        hot.keep(one, b"one");
+        assert_eq!(hot.find(other, 3), Heat::Warm);
+        assert_eq!(hot.find(one, 3), Heat::Hot("one".into()));
+        assert_ne!(header(Rev::new(5, 0)), header(Rev::new(5, 1)));
+    }
+
+    #[test]
+    fn a_reader_does_not_wait_for_another() {
+        let (hot, rev) = (HotRecords::default(), Rev::new(5, 0));
+        hot.keep(rev, b"v");
+        let other = hot.try_lock(Address::of(rev));
+        assert_eq!(hot.find(rev, 1), Heat::Cold);
+        hot.keep(rev, b"v");
+        drop(other);
+        assert_eq!(hot.find(rev, 1), Heat::Hot("v".into()));
+    }
+}
