@@ -98,7 +98,7 @@ fn header(rev: Rev) -> [u8; HEADER_BYTES] {
 }
 
 /// Where the slot of a revision is.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Address {
     shard: usize,
     bucket: usize,
@@ -211,7 +211,7 @@ fn span(start: u64, len: usize) -> Range<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::HashMap;
+    use std::collections::BTreeMap;
     use tenet_base::Rng as _;
     use tenet_base::world::SplitMix64;
 
@@ -295,7 +295,7 @@ mod tests {
 
     #[test]
     fn revisions_that_share_a_slot_do_not_get_each_others_copy() {
-        let (mut seen, mut rng) = (HashMap::new(), SplitMix64::new(1));
+        let (mut seen, mut rng) = (BTreeMap::new(), SplitMix64::new(1));
         let mut shared = std::iter::repeat_with(|| {
             let rev = Rev::new(rng.below(1 << 40) as i64, rng.below(100) as u32);
             Some((seen.insert(Address::of(rev), rev)?, rev))
