@@ -1,19 +1,22 @@
 //! Copies of the records that are read again and again, which spare a call of the system each time.
 //!
-//! A record is kept at its second read, so that a pass over many records pushes none out of the
-//! rings. The oldest copies are overwritten; one that is still in demand comes back at its next read.
+//! A record is kept when it comes from its file a second time, so that a pass over many records pushes
+//! none out of the rings. The oldest copies are overwritten; one that is still in demand comes back at
+//! its next read.
 //!
 //! Invariants: the memory has a fixed bound; a reader never waits for another; a copy is returned
-//! only for its own revision. Nothing has to be removed, since a record never changes.
+//! only for its own revision and checksum. Nothing has to be removed, since a record never changes.
 //!
 //! It knows nothing of segments, nor whether a record still exists.
 
-use crate::Rev;
+use crate::{ReadError, RecordInfo, Rev};
 use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
+use tenet_base::Rng as _;
 use tenet_base::limits::{HOT_BYTES_MAX, HOT_RECORD_BYTES_MAX, HOT_RECORDS_MAX};
+use tenet_base::world::SplitMix64;
 
 /// Parts with a lock each.
 const SHARDS: usize = 64;
@@ -21,8 +24,8 @@ const RING_BYTES: usize = HOT_BYTES_MAX / SHARDS;
 /// Slots of a bucket, which fill a cache line.
 const WAYS: usize = 8;
 const BUCKETS: usize = HOT_RECORDS_MAX / SHARDS / WAYS;
-/// The revision in front of each copy.
-const HEADER_BYTES: usize = 12;
+/// The revision and the checksum in front of each copy.
+const HEADER_BYTES: usize = 16;
 const TAG_BITS: u32 = 16;
 
 const _: () = assert!(HEADER_BYTES + HOT_RECORD_BYTES_MAX <= RING_BYTES);
@@ -31,45 +34,33 @@ const _: () = assert!(HEADER_BYTES + HOT_RECORD_BYTES_MAX <= RING_BYTES);
 #[derive(Clone)]
 pub(crate) struct HotRecords(Arc<[Mutex<Shard>]>);
 
-/// What is known of a record.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Heat {
-    /// It is not worth a copy.
-    Cold,
-    /// It was asked for a short while ago, and should be [kept](HotRecords::keep).
-    Warm,
-    /// Its bytes.
-    Hot(Bytes),
-}
-
 impl HotRecords {
-    /// Looks up a record of `len` bytes, and notes that it was asked for.
-    pub(crate) fn find(&self, rev: Rev, len: usize) -> Heat {
-        if len > HOT_RECORD_BYTES_MAX {
-            return Heat::Cold;
+    /// The bytes of a record: a copy, or else the result of `read_file`, which checks them.
+    ///
+    /// A read that fails does not count, since a get of a cold record begins with one.
+    ///
+    /// # Panics
+    /// If the copy is [damaged](crate::Record::verify).
+    pub(crate) fn read(
+        &self,
+        record: RecordInfo,
+        read_file: impl FnOnce() -> Result<Bytes, ReadError>,
+    ) -> Result<Bytes, ReadError> {
+        if record.len > HOT_RECORD_BYTES_MAX {
+            return read_file();
         }
-        let address = Address::of(rev);
-        let Some(mut shard) = self.try_lock(address) else {
-            return Heat::Cold;
-        };
-        let (slot, is_known) = shard.touch(address);
-        let copy = slot
-            .start()
-            .and_then(|start| shard.ring.read(start, HEADER_BYTES + len));
-        match copy.and_then(|copy| copy.strip_prefix(&header(rev))) {
-            Some(data) => Heat::Hot(Bytes::copy_from_slice(data)),
-            None if is_known => Heat::Warm,
-            None => Heat::Cold,
+        let (address, header) = (Address::of(record.rev), header(record));
+        let shard = self.try_lock(address);
+        if let Some(copy) = shard.and_then(|mut shard| shard.find(address, &header, record.len)) {
+            let record = record.with_data(copy);
+            record.verify();
+            return Ok(record.data);
         }
-    }
-
-    /// Keeps a copy of a record that was found [warm](Heat::Warm).
-    pub(crate) fn keep(&self, rev: Rev, data: &[u8]) {
-        let address = Address::of(rev);
+        let data = read_file()?;
         if let Some(mut shard) = self.try_lock(address) {
-            let start = shard.ring.write(&header(rev), data);
-            *shard.touch(address).0 = Slot::new(address.tag, Some(start));
+            shard.offer(address, &header, &data);
         }
+        Ok(data)
     }
 
     /// The applier reads too, and must not wait for a thread that has lost its core.
@@ -90,10 +81,11 @@ impl fmt::Debug for HotRecords {
     }
 }
 
-fn header(rev: Rev) -> [u8; HEADER_BYTES] {
+fn header(record: RecordInfo) -> [u8; HEADER_BYTES] {
     let mut header = [0; HEADER_BYTES];
-    header[..8].copy_from_slice(&rev.main.to_le_bytes());
-    header[8..].copy_from_slice(&rev.sub.to_le_bytes());
+    header[..8].copy_from_slice(&record.rev.main.to_le_bytes());
+    header[8..12].copy_from_slice(&record.rev.sub.to_le_bytes());
+    header[12..].copy_from_slice(&record.crc.to_le_bytes());
     header
 }
 
@@ -108,14 +100,11 @@ struct Address {
 
 impl Address {
     fn of(rev: Rev) -> Address {
-        const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
-        let number = (rev.main as u64).wrapping_add(u64::from(rev.sub).wrapping_mul(GOLDEN));
-        let hash = (number ^ number >> 32).wrapping_mul(GOLDEN);
-        let bucket = (((hash >> 32) * (SHARDS * BUCKETS) as u64) >> 32) as usize;
+        let mut hash = SplitMix64::new(rev.main as u64 ^ u64::from(rev.sub).reverse_bits());
         Address {
-            shard: bucket % SHARDS,
-            bucket: bucket / SHARDS,
-            tag: ((hash >> TAG_BITS) as u16).max(1),
+            shard: hash.below(SHARDS as u64) as usize,
+            bucket: hash.below(BUCKETS as u64) as usize,
+            tag: (hash.next_u64() as u16).max(1),
         }
     }
 }
@@ -143,6 +132,21 @@ impl Slot {
 #[repr(align(64))]
 struct Bucket([Slot; WAYS]);
 
+impl Bucket {
+    /// The slot with a tag, which becomes the first.
+    fn touch(&mut self, tag: u16) -> Option<&mut Slot> {
+        let way = self.0.iter().position(|slot| slot.tag() == tag)?;
+        Some(self.replace(way, self.0[way]))
+    }
+
+    /// Drops the slot at `way` for a new first one.
+    fn replace(&mut self, way: usize, slot: Slot) -> &mut Slot {
+        self.0.copy_within(..way, 1);
+        self.0[0] = slot;
+        &mut self.0[0]
+    }
+}
+
 /// It takes no memory until it is used, and shares no cache line with another.
 #[derive(Default)]
 #[repr(align(64))]
@@ -152,18 +156,22 @@ struct Shard {
 }
 
 impl Shard {
-    /// The slot of an address, and whether it had one. If not, it gets the one that is unused the longest.
-    fn touch(&mut self, address: Address) -> (&mut Slot, bool) {
+    fn find(&mut self, address: Address, header: &[u8], len: usize) -> Option<Bytes> {
+        let slot = self.buckets.get_mut(address.bucket)?.touch(address.tag)?;
+        let copy = self.ring.read(slot.start()?, header.len() + len)?;
+        copy.strip_prefix(header).map(Bytes::copy_from_slice)
+    }
+
+    /// Keeps a copy if the address has a slot. If not, it gets the one that is unused the longest.
+    fn offer(&mut self, address: Address, header: &[u8], data: &[u8]) {
         if self.buckets.is_empty() {
             self.buckets = vec![Bucket::default(); BUCKETS];
         }
-        let slots = &mut self.buckets[address.bucket].0;
-        let found = slots.iter().position(|slot| slot.tag() == address.tag);
-        let way = found.unwrap_or(WAYS - 1);
-        let slot = found.map_or(Slot::new(address.tag, None), |way| slots[way]);
-        slots.copy_within(..way, 1);
-        slots[0] = slot;
-        (&mut slots[0], found.is_some())
+        let bucket = &mut self.buckets[address.bucket];
+        match bucket.touch(address.tag) {
+            Some(slot) => *slot = Slot::new(address.tag, Some(self.ring.write(header, data))),
+            None => _ = bucket.replace(WAYS - 1, Slot::new(address.tag, None)),
+        }
     }
 }
 
@@ -211,21 +219,41 @@ fn span(start: u64, len: usize) -> Range<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Place;
     use std::collections::BTreeMap;
-    use tenet_base::Rng as _;
-    use tenet_base::world::SplitMix64;
+    use tenet_base::crc;
 
-    /// Reads a record as a segment does. Returns whether it came from a copy.
-    fn read(hot: &HotRecords, rev: Rev, data: &[u8]) -> bool {
-        match hot.find(rev, data.len()) {
-            Heat::Hot(copy) => {
-                assert_eq!(copy, data, "{rev}");
-                return true;
-            }
-            Heat::Warm => hot.keep(rev, data),
-            Heat::Cold => {}
+    fn info(rev: Rev, data: &[u8]) -> RecordInfo {
+        RecordInfo {
+            rev,
+            tombstone: false,
+            len: data.len(),
+            crc: crc::crc32c(data),
+            place: Place {
+                segment: 0,
+                slot: 0,
+            },
         }
-        false
+    }
+
+    /// Returns whether the record came from a copy.
+    fn read(hot: &HotRecords, rev: Rev, data: &[u8]) -> bool {
+        let mut is_copy = true;
+        let found = hot.read(info(rev, data), || {
+            is_copy = false;
+            Ok(Bytes::copy_from_slice(data))
+        });
+        assert_eq!(found.unwrap(), data, "{rev}");
+        is_copy
+    }
+
+    fn with_copy_of(rev: Rev, data: &[u8]) -> HotRecords {
+        let hot = HotRecords::default();
+        assert_eq!(
+            [(); 3].map(|()| read(&hot, rev, data)),
+            [false, false, true]
+        );
+        hot
     }
 
     fn held_bytes(hot: &HotRecords) -> usize {
@@ -283,7 +311,7 @@ mod tests {
         let mut rng = SplitMix64::new(1);
         let revs = Vec::from_iter(in_one_shard((1..).map(|main| Rev::new(main, 0))).take(300));
         let records = Vec::from_iter(revs.iter().map(|_| {
-            let other = header(revs[rng.below(300) as usize]);
+            let other = header(info(revs[rng.below(300) as usize], b""));
             other.repeat(rng.below((HOT_RECORD_BYTES_MAX / HEADER_BYTES) as u64) as usize)
         }));
         let hot = HotRecords::default();
@@ -301,21 +329,33 @@ mod tests {
             Some((seen.insert(Address::of(rev), rev)?, rev))
         });
         let (one, other) = shared.find_map(|pair| pair).unwrap();
-        let hot = HotRecords::default();
-        hot.keep(one, b"one");
-        assert_eq!(hot.find(other, 3), Heat::Warm);
-        assert_eq!(hot.find(one, 3), Heat::Hot("one".into()));
-        assert_ne!(header(Rev::new(5, 0)), header(Rev::new(5, 1)));
+        assert!(!read(&with_copy_of(one, b"v"), other, b"v"));
+        let [first, second] = [0, 1].map(|sub| header(info(Rev::new(5, sub), b"v")));
+        assert_ne!(first, second);
+    }
+
+    #[test]
+    fn other_bytes_at_the_same_revision_are_not_taken_for_damage() {
+        let rev = Rev::new(5, 0);
+        assert!(!read(&with_copy_of(rev, b"one"), rev, b"two"));
+    }
+
+    #[test]
+    #[should_panic(expected = "the memory of this process is damaged")]
+    fn a_damaged_copy_ends_the_process() {
+        let rev = Rev::new(5, 0);
+        let hot = with_copy_of(rev, b"v");
+        hot.try_lock(Address::of(rev)).unwrap().ring.bytes[HEADER_BYTES] ^= 1;
+        read(&hot, rev, b"v");
     }
 
     #[test]
     fn a_reader_does_not_wait_for_another() {
-        let (hot, rev) = (HotRecords::default(), Rev::new(5, 0));
-        hot.keep(rev, b"v");
+        let rev = Rev::new(5, 0);
+        let hot = with_copy_of(rev, b"v");
         let other = hot.try_lock(Address::of(rev));
-        assert_eq!(hot.find(rev, 1), Heat::Cold);
-        hot.keep(rev, b"v");
+        assert!(!read(&hot, rev, b"v"));
         drop(other);
-        assert_eq!(hot.find(rev, 1), Heat::Hot("v".into()));
+        assert!(read(&hot, rev, b"v"));
     }
 }

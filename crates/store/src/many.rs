@@ -109,71 +109,10 @@ fn read_run(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::directory::DirectoryBuilder;
-    use crate::file::HEADER_BYTES;
-    use crate::segment::Stored;
-    use crate::view::Placed;
-    use std::sync::{Arc, Mutex};
-    use tenet_base::disk::{DiskError, FilePath, FileReader};
+    use crate::tests::cold::{DAMAGED, stored};
+    use tenet_base::Rng as _;
     use tenet_base::limits::OVERLAPPED_READS_MAX;
     use tenet_base::world::SplitMix64;
-    use tenet_base::{Rng as _, crc};
-
-    /// The main revision of the record with a wrong checksum.
-    const DAMAGED: i64 = 900;
-
-    /// An endless file that is never cached.
-    #[derive(Debug, Default)]
-    struct Counted {
-        /// The offsets of reads that were begun without waiting, and not repeated yet.
-        begun: Mutex<Vec<u64>>,
-        /// The length of each read that has waited, and how many others were under way.
-        waited: Mutex<Vec<(usize, usize)>>,
-    }
-
-    impl Counted {
-        /// The lengths of the reads, the longest first.
-        fn lens(&self) -> Vec<usize> {
-            let mut lens = Vec::from_iter(self.waited.lock().unwrap().iter().map(|read| read.0));
-            lens.sort_by(|one, next| next.cmp(one));
-            lens
-        }
-    }
-
-    fn content(offset: u64, len: usize) -> Bytes {
-        (offset..).take(len).map(|at| (at % 251) as u8).collect()
-    }
-
-    impl FileReader for Counted {
-        fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-            let mut begun = self.begun.lock().unwrap();
-            begun.retain(|other| *other != offset);
-            self.waited.lock().unwrap().push((len, begun.len()));
-            Ok(content(offset, len))
-        }
-
-        fn read_cached(&self, offset: u64, _: usize) -> Result<Option<Bytes>, DiskError> {
-            self.begun.lock().unwrap().push(offset);
-            Ok(None)
-        }
-    }
-
-    /// Two segments with the revisions from 100 and from 600 on, 500 each.
-    fn stored(mut len: impl FnMut() -> usize) -> (View, Arc<Counted>) {
-        let file = Arc::new(Counted::default());
-        let sealed = [100, 600].map(|first| {
-            let mut directory = DirectoryBuilder::default();
-            for main in first..first + 500 {
-                let (start, len) = (directory.end(), len());
-                let crc = crc::crc32c(&content(HEADER_BYTES + start as u64, len));
-                let crc = crc ^ u32::from(main == DAMAGED);
-                directory.push(Rev::new(main, 0), false, start + len, crc);
-            }
-            let stored = Stored::new(FilePath::new("file"), Arc::clone(&file) as _);
-            Placed::new(Segment::stored(directory.cut().unwrap(), stored), 0)
-        });
-        (View::of_sealed(sealed.into()), file)
-    }
 
     fn revs(mains: &[i64]) -> Vec<Rev> {
         mains.iter().map(|main| Rev::new(*main, 0)).collect()
@@ -193,29 +132,6 @@ mod tests {
                 assert_eq!(view.read_many(&revs, mode), single, "{mains:?}");
             }
         }
-    }
-
-    #[test]
-    fn a_record_in_demand_is_read_from_its_file_twice_for_all_views() {
-        let ((view, file), rev) = (stored(|| 1_000), Rev::new(101, 0));
-        let first = view.read(rev, ReadMode::Blocking).unwrap();
-        for mode in [ReadMode::Blocking, ReadMode::Cached, ReadMode::Blocking] {
-            assert_eq!(view.clone().read(rev, mode).unwrap(), first);
-        }
-        assert_eq!(file.lens(), [1_000; 2]);
-    }
-
-    #[test]
-    fn a_copy_is_not_given_out_if_it_or_its_record_is_damaged() {
-        let ((view, file), rev) = (stored(|| 1_000), Rev::new(101, 0));
-        let first = view.read(rev, ReadMode::Blocking);
-        view.hot.keep(rev, &[0; 1_000]);
-        assert_eq!(view.read(rev, ReadMode::Blocking), first);
-        assert_eq!(view.read(rev, ReadMode::Cached), first);
-        assert_eq!(file.lens(), [1_000; 2]);
-        view.sealed[0].segment.mark_damaged(1..2);
-        let error = view.read(rev, ReadMode::Blocking).unwrap_err();
-        assert!(error.to_string().contains("was found damaged"), "{error}");
     }
 
     #[test]
@@ -245,22 +161,6 @@ mod tests {
             let waited = std::mem::take(&mut *file.waited.lock().unwrap());
             let most = waited.iter().map(|read| read.1).max();
             assert_eq!(most, Some(OVERLAPPED_READS_MAX - taken));
-        }
-    }
-
-    #[test]
-    fn a_scan_between_two_revisions_reads_no_other_record() {
-        for (first, last, reads) in [
-            (105, 105, vec![1_000]),
-            (105, 104, vec![]),
-            (590, 599, vec![10_000]),
-            (590, 602, vec![10_000, 3_000]),
-            (100, 399, vec![262_000, 38_000]),
-        ] {
-            let (view, file) = stored(|| 1_000);
-            let scan = view.scan_between(Rev::new(first, 0), Rev::new(last, 0), ReadMode::Blocking);
-            assert!(scan.map(|record| record.unwrap().rev.main).eq(first..=last));
-            assert_eq!(file.lens(), reads);
         }
     }
 

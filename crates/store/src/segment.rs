@@ -2,7 +2,7 @@
 
 use crate::directory::{Directory, DirectoryBuilder, SLOT_BYTES};
 use crate::file;
-use crate::hot::{Heat, HotRecords};
+use crate::hot::HotRecords;
 use crate::{ReadError, ReadMode, Rev};
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
@@ -232,18 +232,16 @@ impl Segment {
         match &self.data {
             Data::Memory(bytes) => Ok(bytes.slice(self.directory.span(at))),
             Data::File(stored) => {
-                let span = self.directory.span(at);
                 self.reject_damaged(stored, at)?;
-                let bytes = stored.read(&span, mode)?;
-                self.check(at, &bytes)?;
-                Ok(bytes)
+                self.read_checked(stored, at, mode)
             }
         }
     }
 
-    /// Like [`Segment::data`], from a copy if there is one. That is checked like the bytes of the file.
+    /// Like [`Segment::data`], from a copy if there is one. `segment` is its number in the view.
     pub(crate) fn data_or_copy(
         &self,
+        segment: usize,
         at: usize,
         mode: ReadMode,
         hot: &HotRecords,
@@ -252,12 +250,15 @@ impl Segment {
             return self.data(at, mode);
         };
         self.reject_damaged(stored, at)?;
-        let rev = self.directory.rev(at);
-        match hot.find(rev, self.directory.span(at).len()) {
-            Heat::Cold => self.data(at, mode),
-            Heat::Hot(copy) if self.check(at, &copy).is_ok() => Ok(copy),
-            Heat::Warm | Heat::Hot(_) => self.data(at, mode).inspect(|data| hot.keep(rev, data)),
-        }
+        hot.read(self.info(segment, at), || {
+            self.read_checked(stored, at, mode)
+        })
+    }
+
+    fn read_checked(&self, stored: &Stored, at: usize, mode: ReadMode) -> Result<Bytes, ReadError> {
+        let bytes = stored.read(&self.directory.span(at), mode)?;
+        self.check(at, &bytes)?;
+        Ok(bytes)
     }
 
     /// Reads the bytes of neighbouring records at once, to be split by [`Segment::record_of`].

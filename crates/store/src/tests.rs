@@ -1,5 +1,6 @@
 //! Tests the store against a plain map, on a disk in memory.
 
+pub(crate) mod cold;
 mod hints;
 mod reads;
 

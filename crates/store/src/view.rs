@@ -100,7 +100,7 @@ impl View {
             return Ok(None);
         };
         let segment = self.segment(number).expect("just found");
-        segment.data_or_copy(at, mode, &self.hot).map(Some)
+        segment.data_or_copy(number, at, mode, &self.hot).map(Some)
     }
 
     /// The metadata of the record at `rev`, without reading it.
