@@ -67,6 +67,7 @@ struct Inner {
     quota_bytes_shown: i64,
     receiver: Receiver,
     roots: Roots,
+    preload_bytes: u64,
     strict_reconfiguration: bool,
     election_timeout: Duration,
     is_newcomer: bool,
@@ -197,6 +198,7 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         },
         receiver,
         roots,
+        preload_bytes: options.preload_bytes,
         strict_reconfiguration: options.strict_reconfiguration,
         election_timeout: Duration::from_millis(options.election_ms),
         is_newcomer,
@@ -598,6 +600,10 @@ impl Node {
 
     pub(crate) fn roots(&self) -> &Roots {
         &self.0.roots
+    }
+
+    pub(crate) fn preload_bytes(&self) -> u64 {
+        self.0.preload_bytes
     }
 
     pub(crate) fn frontend(&self) -> &Frontend {

@@ -64,6 +64,9 @@ pub struct Options {
     /// Batches of entries that take longer to apply are counted as slow
     /// (`--warning-apply-duration`).
     pub slow_apply: Duration,
+    /// Bytes of values that are loaded into the page cache after the start, or stay there of a
+    /// received snapshot, if memory allows (`--preload-bytes`).
+    pub preload_bytes: u64,
     /// Make nothing durable (`--unsafe-no-fsync`).
     pub unsafe_no_fsync: bool,
 }
@@ -101,6 +104,7 @@ impl Options {
             learners_max: 1,
             watch_progress_interval_ms: limits::WATCH_PROGRESS_INTERVAL_MS,
             slow_apply: Duration::from_millis(100),
+            preload_bytes: 8 * 1024 * 1024 * 1024,
             unsafe_no_fsync: false,
         }
     }

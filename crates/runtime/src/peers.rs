@@ -252,7 +252,8 @@ impl Node {
     /// Space for the values of a snapshot: drafts of the store, or else a file beside `path`.
     fn scratch_beside(&self, path: &Path) -> io::Result<Box<ScratchFile>> {
         let file = ScratchFile::create(&path.with_extension("scratch"))?;
-        Ok(Box::new(file.of_member(self.roots().clone())))
+        let file = file.of_member(self.roots().clone(), self.cached_bytes_max());
+        Ok(Box::new(file))
     }
 
     /// Builds the state in the background and hands it to the consensus actor.

@@ -17,20 +17,25 @@ use tenet_base::limits::{PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
 use tenet_store::{FileKind, parse_name};
 
 impl Node {
-    /// Starts to load up to `bytes_max` of the newest files of the store into the page cache. Needs a
-    /// Tokio runtime.
-    pub fn preload(&self, bytes_max: u64) {
+    /// Starts to load the newest files of the store into the page cache, up to
+    /// [`Options::preload_bytes`](crate::Options::preload_bytes). Needs a Tokio runtime.
+    pub fn preload(&self) {
         let node = self.clone();
         // The failure is logged, and only makes the first reads slower.
-        let _ = background::spawn("preload", move || run(&node, bytes_max));
+        let _ = background::spawn("preload", move || run(&node));
+    }
+
+    /// How many bytes of values may be brought into the page cache now.
+    pub(crate) fn cached_bytes_max(&self) -> u64 {
+        let memory = available_bytes(|path| std::fs::read_to_string(path).ok());
+        self.preload_bytes().min(memory / PRELOAD_MEMORY_SHARE)
     }
 }
 
-fn run(node: &Node, bytes_max: u64) {
+fn run(node: &Node) {
     let (begin, metrics) = (Instant::now(), &node.metrics().disk);
     let disk = RealDisk::new(node.roots().clone(), Arc::clone(metrics), false);
-    let memory = available_bytes(|path| std::fs::read_to_string(path).ok());
-    let bytes_max = bytes_max.min(memory / PRELOAD_MEMORY_SHARE);
+    let bytes_max = node.cached_bytes_max();
     let mut bytes = 0;
     for loaded in metrics.pressure.paced(steps(&disk, bytes_max)) {
         if node.mailboxes().is_stopping() {

@@ -165,6 +165,7 @@ fn options(config: &ServerConfig) -> Options {
         learners_max: config.learners_max,
         watch_progress_interval_ms: config.watch_progress_interval.as_millis() as u64,
         slow_apply: config.warning_apply,
+        preload_bytes: config.preload_bytes,
         unsafe_no_fsync: config.unsafe_no_fsync,
     }
 }

@@ -138,7 +138,7 @@ impl<'a> Running<'a> {
         );
         log::write(&Entry::new(Level::Info, "ready to serve client requests"));
         init::notify();
-        self.node.preload(self.config.preload_bytes);
+        self.node.preload();
         if let Some(clients) = self.clients.take() {
             self.addresses = listeners::serve_clients(&self.serving, clients);
         }

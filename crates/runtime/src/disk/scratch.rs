@@ -28,6 +28,7 @@ pub(crate) struct ScratchFile {
     drafts: Option<Roots>,
     /// The drafts that are left in the page cache, oldest first, with their bytes.
     cached: VecDeque<(Arc<OpenFile>, u64)>,
+    cached_bytes_max: u64,
 }
 
 /// Where the values go in the end.
@@ -57,15 +58,18 @@ impl ScratchFile {
             purpose: Purpose::Temporary,
             drafts: None,
             cached: VecDeque::new(),
+            cached_bytes_max: SNAPSHOT_CACHED_BYTES_MAX,
         })
     }
 
     /// For the running member with these files, whose store takes drafts. All is synced in small
     /// steps: otherwise the system writes gigabytes at once, and the log waits for them.
-    pub(crate) fn of_member(self, roots: Roots) -> Self {
+    /// No more than `cached_bytes_max` of the drafts stay in the page cache.
+    pub(crate) fn of_member(self, roots: Roots, cached_bytes_max: u64) -> Self {
         ScratchFile {
             purpose: Purpose::RunningMember,
             drafts: Some(roots),
+            cached_bytes_max: cached_bytes_max.min(self.cached_bytes_max),
             ..self
         }
     }
@@ -114,10 +118,10 @@ impl ScratchFile {
         Ok(reader)
     }
 
-    /// Drops the oldest drafts from the page cache until the rest has at most so many bytes.
-    fn limit_cached(&mut self, bytes_max: u64) {
+    /// Drops the oldest drafts from the page cache until the rest is within the limit.
+    fn limit_cached(&mut self) {
         let mut bytes: u64 = self.cached.iter().map(|(_, bytes)| bytes).sum();
-        while bytes > bytes_max
+        while bytes > self.cached_bytes_max
             && let Some((oldest, its_bytes)) = self.cached.pop_front()
         {
             // An error is harmless.
@@ -167,7 +171,7 @@ impl Drafts for ScratchFile {
         let draft = Arc::new(OpenFile { path, file });
         let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
         self.cached.push_back((Arc::clone(&draft), bytes));
-        self.limit_cached(SNAPSHOT_CACHED_BYTES_MAX);
+        self.limit_cached();
         Ok((draft.path.clone(), draft))
     }
 }
@@ -196,10 +200,11 @@ mod tests {
 
     fn scratch(dir: &Path) -> ScratchFile {
         let file = ScratchFile::create(&dir.join("scratch")).unwrap();
-        file.of_member(Roots {
+        let roots = Roots {
             data_dir: dir.to_owned(),
             wal_dir: None,
-        })
+        };
+        file.of_member(roots, 5)
     }
 
     #[test]
@@ -229,7 +234,6 @@ mod tests {
             let written = scratch.write(&FilePath::new(""), &[text.into()]);
             written.unwrap().1
         });
-        scratch.limit_cached(5);
         assert!(scratch.cached.iter().map(|(_, bytes)| *bytes).eq([2, 3]));
         assert_eq!(readers[0].read(0, 1).unwrap(), "a");
     }

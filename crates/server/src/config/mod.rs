@@ -94,7 +94,8 @@ pub struct ServerConfig {
     /// The domain that has listed peers with TLS. Their certificates must be for it, unless
     /// `--peer-trusted-ca-file` is given.
     pub peer_domain: Option<String>,
-    /// Bytes of values that are loaded into the page cache after the start, if memory allows.
+    /// Bytes of values that are loaded into the page cache after the start, or stay there of a
+    /// received snapshot, if memory allows.
     pub preload_bytes: u64,
     /// Storage quota in bytes, above which writes are rejected; negative for no limit, never 0.
     pub quota_backend_bytes: i64,

@@ -148,7 +148,7 @@ pub static PRELOAD_BYTES: Flag = Flag::new(
     Kind::Uint64,
     "8589934592",
     "Bytes of values to load into the page cache after a start, up to half of the available memory. \
-     0 disables it.",
+     Also limits what stays there of a snapshot from the leader. 0 disables both.",
 )
 .in_file();
 
