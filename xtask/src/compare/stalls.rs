@@ -21,15 +21,21 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
+The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and as long as the long ones.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
-The machine evicts its page cache although memory is free, which causes reports, also without any work. So what the load has left is dropped first, and the windows begin after 5 s without a report. Most gets read from the disk.
-The new member fills the cache again, with the newest GiB of its snapshot, so its row has reports throughout.
+The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
+It runs with `--preload-bytes=0`, in place of memory of its own. By default it keeps the newest GiB of its snapshot in the cache that both share here, which causes reports throughout, and a p99.9 of 190 to 290 ms for puts.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
+
+/// The windows of a quiet store, and of work that is done at once.
+const SHORT_WINDOWS: u32 = 3;
+/// About as many as a snapshot takes.
+const LONG_WINDOWS: u32 = 30;
 
 /// Work that runs beside the puts and gets.
 type Work<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
@@ -46,54 +52,62 @@ pub(super) fn stalls(
     space.put(&server, bench, "random", space.keys / 5)?;
     let window = Duration::from_secs(if bench.quick { 1 } else { 10 });
     thread::sleep(window);
-    if !bench.quick {
-        forget_files()?;
-        wait_for_calm();
-    }
     let file = server.data().with_file_name("snapshot.db");
     let ctl = |words: &str| bench.client(&server, words).map(drop);
+    // It ends in the middle of its last window.
+    let idle = |windows: u32| {
+        thread::sleep(window * windows - window / 2);
+        Ok(())
+    };
+    let long_windows = if bench.quick { 1 } else { LONG_WINDOWS };
     // It outlives its work, so that the removal of its files is not measured.
     let learner = OnceLock::new();
-    let works: [(&str, Work<'_>); 5] = [
-        ("nothing", &|| {
-            thread::sleep(window * 5 / 2);
-            Ok(())
-        }),
+    let works: [(&str, Work<'_>); 6] = [
+        ("nothing", &|| idle(SHORT_WINDOWS)),
         ("a compaction, with a checkpoint of the index", &|| {
-            compact(&server, bench).map(|()| thread::sleep(window * 5 / 2))
+            compact(&server, bench).and_then(|()| idle(SHORT_WINDOWS))
         }),
         ("rewriting at full speed (`defrag`)", &|| ctl("defrag")),
         ("a snapshot", &|| {
             ctl(&format!("snapshot save {}", file.display()))
         }),
+        ("nothing, for longer", &|| idle(long_windows)),
         ("a member that catches up", &|| {
-            let added = contender.add_learner(repo, &server, bench);
+            let uncached = contender.with_flags("--preload-bytes=0");
+            let added = uncached.add_learner(repo, &server, bench);
             added.map(|added| drop(learner.set(added)))
         }),
     ];
     let mut measured = Vec::new();
     for (name, work) in works {
+        if !bench.quick {
+            forget_files()?;
+            wait_for_calm();
+        }
         let reports = beside(work, || probe(&server, bench, &space, window))?;
         for (calls, report) in ["puts", "gets"].into_iter().zip(reports) {
             let scenario = format!("at size: {calls} beside {name}").leak();
             measured.push(Measured { scenario, report });
         }
         let _ = std::fs::remove_file(&file);
-        bench.settle();
     }
     drop(learner);
-    let mut start = |server: &mut Server, scenario| {
+    measured.extend(starts(&mut server, bench)?);
+    Ok(measured)
+}
+
+/// Kills the server and measures its start, twice.
+fn starts(server: &mut Server, bench: &Bench) -> Result<[Measured; 2], Failure> {
+    let start = |server: &mut Server, scenario| {
         let report = json!({ "findings": start_again(server, bench, End::Kill)? });
-        measured.push(Measured { scenario, report });
-        Ok::<(), Failure>(())
+        Ok::<_, Failure>(Measured { scenario, report })
     };
-    start(
-        &mut server,
+    let first = start(
+        server,
         "start after kill -9 on one core, files not in memory",
     )?;
     server.allow_both_cores();
-    start(&mut server, "second such start on two cores")?;
-    Ok(measured)
+    Ok([first, start(server, "second such start on two cores")?])
 }
 
 /// Probes until the work is done, and returns the worst reports.
