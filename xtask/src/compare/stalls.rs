@@ -21,20 +21,20 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
-The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and as long as the long ones.
+The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and for five minutes, which may be longer than the long ones take.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
 The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
-It runs with `--preload-bytes=0`, in place of memory of its own. By default it keeps the newest GiB of its snapshot in the cache that both share here, and puts then have a p99.9 of more than 150 ms.
+It runs with `--preload-bytes=0`, in place of memory of its own. By default it keeps the newest GiB of its snapshot in the cache that both share here, and puts then had a p99.9 of 163 ms in a single round.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
 
 /// The windows of a quiet store, and of work that is done at once.
 const SHORT_WINDOWS: u32 = 3;
-/// About as many as a snapshot takes.
+/// Five minutes, which a snapshot takes on a slow disk.
 const LONG_WINDOWS: u32 = 30;
 
 /// Work that runs beside the puts and gets.
