@@ -460,8 +460,8 @@ pub const WAL_SYNC_SLOW_MS: u64 = 10;
 pub const BACKGROUND_REST_STEPS: u32 = 3;
 /// but no longer than this, which is far below [`PEER_SNAPSHOT_PAUSE_MS`].
 pub const BACKGROUND_REST_MS_MAX: u64 = 500;
-/// After a start, `--preload-bytes` of the store are loaded into the page cache, but at most one in so
-/// many bytes of the available memory.
+/// The preload after a start and a received snapshot put at most `--preload-bytes` into the page cache, and
+/// at most one in so many bytes of the available memory.
 pub const PRELOAD_MEMORY_SHARE: u64 = 2;
 /// Bytes that are loaded at a time. A sync of the WAL may wait for them.
 pub const PRELOAD_STEP_BYTES: u64 = 512 * 1024;

@@ -69,7 +69,7 @@ impl ScratchFile {
         ScratchFile {
             purpose: Purpose::RunningMember,
             drafts: Some(roots),
-            cached_bytes_max: cached_bytes_max.min(self.cached_bytes_max),
+            cached_bytes_max: cached_bytes_max.min(SNAPSHOT_CACHED_BYTES_MAX),
             ..self
         }
     }
