@@ -336,7 +336,7 @@ Measured like the [costs](#costs). The collector is the empty server, on the cor
 ";
 
 const STEADY: &str = "\
-The values of the 100,000 keys fit into Tenet's cache, which then takes about 30 MB. [threads](#threads) has gets of more keys, measured without the cache.
+The values of the 100,000 keys fit into Tenet's cache, which then takes about 30 MB. [threads](#threads) has gets of more keys.
 The last scenario has 100 puts under way, as in [fan-out](#fan-out). The load generator limits the rate of Tenet's events, and they wait for it.
 
 ";
