@@ -27,7 +27,6 @@ The machine evicts its page cache although memory is free, which causes reports,
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
-It runs with `--preload-bytes=0`, in place of memory of its own. By default it keeps the newest GiB of its snapshot in the cache that both share here, and puts then had a p99.9 of 163 ms in a single round.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
@@ -73,8 +72,7 @@ pub(super) fn stalls(
         }),
         ("nothing, for longer", &|| idle(long_windows)),
         ("a member that catches up", &|| {
-            let uncached = contender.with_flags("--preload-bytes=0");
-            let added = uncached.add_learner(repo, &server, bench);
+            let added = contender.add_learner(repo, &server, bench);
             added.map(|added| drop(learner.set(added)))
         }),
     ];
