@@ -8,6 +8,7 @@
 compile_error!("known bugs are not for releases: build without the feature `instrumented`");
 
 pub mod cache_lines;
+pub mod copy;
 pub mod cores;
 pub mod counters;
 pub mod crc;

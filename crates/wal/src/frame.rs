@@ -14,6 +14,7 @@
 //! This module does not know the meaning of records.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use tenet_base::copy::PutLong as _;
 use tenet_base::{crc, limits};
 
 /// Bytes of a frame before its record.
@@ -226,7 +227,7 @@ impl Encoder {
         if kind != Kind::Crc {
             self.buffer.put_u8(TAG_DATA);
             put_varint(&mut self.buffer, data_len as u64);
-            parts.iter().for_each(|part| self.buffer.put_slice(part));
+            parts.iter().for_each(|part| self.buffer.put_long(part));
         }
         self.buffer.put_bytes(0, len.pad as usize);
     }

@@ -16,6 +16,7 @@ use super::walk::{Sink, Walk};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
+use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{PEER_SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_STEP_BYTES};
 use tenet_bolt::WriteError;
 use tenet_mvcc::PREFETCH_KEYS_MAX;
@@ -105,7 +106,7 @@ impl Sink for Out {
         varint::put(&mut self.payload, key.len() as u64);
         varint::put(&mut self.payload, value.len() as u64);
         self.payload.extend_from_slice(key);
-        self.payload.extend_from_slice(value);
+        self.payload.put_long(value);
         self.count += 1;
         if self.payload.len() >= SNAPSHOT_STEP_BYTES {
             self.flush();

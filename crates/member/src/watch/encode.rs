@@ -7,6 +7,7 @@
 use crate::identity::Identity;
 use bytes::Bytes;
 use std::sync::Arc;
+use tenet_base::copy::PutLong as _;
 use tenet_mvcc::Event;
 use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::{ResponseHeader, WatchResponse};
@@ -100,7 +101,7 @@ impl Events {
         }
         out.push(EVENT_KV);
         encode_varint(kv_len(event) as u64, out);
-        out.extend_from_slice(&event.record);
+        out.put_long(&event.record);
         if event.is_delete {
             out.push(KV_MOD_REVISION);
             encode_varint(event.revision.0 as u64, out);
@@ -108,7 +109,7 @@ impl Events {
         if let Some(kv) = prev_kv {
             out.push(EVENT_PREV_KV);
             encode_varint(kv.len() as u64, out);
-            out.extend_from_slice(kv);
+            out.put_long(kv);
         }
         self.ends.push(End {
             offset: out.len(),

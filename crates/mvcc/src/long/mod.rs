@@ -25,6 +25,7 @@ use crate::{MvccError, RangeResult, View};
 use bytes::Bytes;
 use std::ops::ControlFlow;
 use tenet_base::Revision;
+use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_STEP_ENTRIES};
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;
@@ -527,7 +528,7 @@ fn put_kv(out: &mut Vec<u8>, kv: &KeyValue) {
 fn put_record(out: &mut Vec<u8>, form: Form, item: &Item, data: &Bytes) {
     put_len(out, item.len as usize);
     if form == Form::Record {
-        out.extend_from_slice(data);
+        out.put_long(data);
         return;
     }
     let (key, numbers) = without_value(form, item.rev(), data);
