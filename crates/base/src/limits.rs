@@ -528,6 +528,8 @@ pub const CHECKPOINT_CHUNK_BYTES_MAX: usize = 1 << 30;
 
 /// Bytes of a snapshot in one message to a client, as in etcd.
 pub const SNAPSHOT_BLOB_BYTES: usize = 32 * 1024;
+/// Bytes of such messages that are sent before other calls of the connection get a turn.
+pub const SNAPSHOT_TURN_BYTES: usize = 4 * SNAPSHOT_BLOB_BYTES;
 /// Bytes of a snapshot that are produced in one step.
 pub const SNAPSHOT_STEP_BYTES: usize = 8 * SNAPSHOT_BLOB_BYTES;
 /// Such pieces that wait to be sent to a client.

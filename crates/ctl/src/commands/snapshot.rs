@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path as FilePath;
@@ -132,9 +132,10 @@ fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, 
         .create(true)
         .truncate(true)
         .mode(0o600)
-        .open(part);
+        .open(part)
+        .map_err(|error| not_opened(part, &error))?;
     let mut file = PartFile {
-        file: file.map_err(|error| not_opened(part, &error))?,
+        file: BufWriter::with_capacity(SNAPSHOT_SAVE_STEP_BYTES as usize, file),
         steps: Steps::new(),
     };
     log(&Entry::new(Level::Info, "created temporary db file").with("path", part));
@@ -142,7 +143,8 @@ fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, 
     let endpoint = session.config.endpoints[0].as_str();
     let opened = || log(&Entry::new(Level::Info, "fetching snapshot").with("endpoint", endpoint));
     let (bytes, version) = fetch(session, client, opened, |blob| file.write(blob))?;
-    let synced = file.file.sync_all();
+    file.file.flush().map_err(not_written)?;
+    let synced = file.file.get_ref().sync_all();
     synced.map_err(|error| interrupted(format!("could not fsync snapshot: {error}")))?;
     let took = i64::try_from(began.elapsed().as_nanos()).unwrap_or(i64::MAX);
     log(&Entry::new(Level::Info, "fetched snapshot")
@@ -208,10 +210,11 @@ impl Fetched {
 
     fn take(&mut self, blob: &[u8]) {
         self.bytes += blob.len() as u64;
-        self.tail.extend_from_slice(blob);
-        let summed = self.tail.len().saturating_sub(SUM_BYTES);
-        self.sum.update(&self.tail[..summed]);
-        self.tail.drain(..summed);
+        let (front, end) = blob.split_at(blob.len().saturating_sub(SUM_BYTES));
+        let summed = (self.tail.len() + end.len()).saturating_sub(SUM_BYTES);
+        self.sum.update(self.tail.drain(..summed).as_slice());
+        self.sum.update(front);
+        self.tail.extend_from_slice(end);
     }
 
     /// Verifies the snapshot, and returns its length and version.
@@ -235,7 +238,8 @@ impl Fetched {
 
 /// The file of a snapshot that does not have its final name yet.
 struct PartFile {
-    file: File,
+    /// One large write costs the system less than its pieces.
+    file: BufWriter<File>,
     steps: Steps,
 }
 
@@ -245,11 +249,12 @@ impl PartFile {
     fn write(&mut self, blob: &[u8]) -> io::Result<()> {
         self.file.write_all(blob)?;
         if self.steps.ends_with(blob.len() as u64) {
-            let began = Instant::now();
-            self.file.sync_data()?;
+            self.file.flush()?;
+            let (file, began) = (self.file.get_ref(), Instant::now());
+            file.sync_data()?;
             self.steps.synced(began.elapsed());
             // A backup must not push the member's values out of the page cache. An error is harmless.
-            let _ = fadvise(&self.file, 0, None, Advice::DontNeed);
+            let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
         Ok(())
     }
@@ -331,6 +336,23 @@ mod tests {
             steps.synced(Duration::from_micros(fixed_us + bytes / mb_per_s));
         }
         bytes / 1024
+    }
+
+    #[test]
+    fn the_checksum_is_found_however_the_snapshot_is_cut() {
+        let mut whole = Vec::from_iter((0..512).map(|at| at as u8));
+        whole.extend_from_slice(ring::digest::digest(&SHA256, &whole).as_ref());
+        let is_whole = |bytes: &[u8], blob_bytes| {
+            let mut fetched = Fetched::new();
+            bytes.chunks(blob_bytes).for_each(|blob| fetched.take(blob));
+            fetched.finish().is_ok()
+        };
+        let mut flipped = whole.clone();
+        flipped[500] ^= 1;
+        for blob_bytes in 1..=whole.len() {
+            assert!(is_whole(&whole, blob_bytes), "{blob_bytes}");
+            assert!(!is_whole(&flipped, blob_bytes), "{blob_bytes}");
+        }
     }
 
     #[test]

@@ -18,6 +18,7 @@ use tenet_api::{
     RangeAnswer, RangeChunks as _, ServerStream, Status, Unary, VisitServerStream, VisitUnary,
     visit_server_stream, visit_unary,
 };
+use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, SNAPSHOT_TURN_BYTES};
 use tenet_http2::{RequestBody, Responder};
 
 /// Serves one call.
@@ -155,18 +156,23 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             Ok(messages) => messages,
             Err(status) => return self.finish(&status),
         };
+        let mut turn_bytes = 0;
         loop {
-            match self.race(pin!(messages.next())).await {
-                Ok(Some(Ok(message))) => {
-                    if self.send(message).await.is_err() {
-                        return;
-                    }
-                }
+            let sent = match self.race(pin!(messages.next())).await {
+                Ok(Some(Ok(message))) => self.send(message).await,
                 Ok(Some(Err(status))) | Err(status) => return self.finish(&status),
                 Ok(None) => return self.finish(&Status::OK),
+            };
+            let Ok(len) = sent else {
+                return;
+            };
+            turn_bytes += len;
+            // Yield, so that a fast client does not block other calls of the connection. Only the
+            // blobs of a snapshot are cheap enough for their size to share a turn, and so a write.
+            if len < SNAPSHOT_BLOB_BYTES || turn_bytes >= SNAPSHOT_TURN_BYTES {
+                turn_bytes = 0;
+                tokio::task::yield_now().await;
             }
-            // Yield, so that a fast client does not block other calls of the connection.
-            tokio::task::yield_now().await;
         }
     }
 }

@@ -230,13 +230,13 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
         Some(self.frame(response, len))
     }
 
-    /// Sends one message of a streamed response.
-    pub(super) async fn send(&mut self, message: impl Message) -> Result<(), Gone> {
+    /// Sends one message of a streamed response, and returns its length.
+    pub(super) async fn send(&mut self, message: impl Message) -> Result<usize, Gone> {
         let len = message.encoded_len();
         self.record.sent(1, len as u64);
         let framed = self.frame(&message, len);
         drop(message);
-        self.outbound.send(framed).await
+        self.outbound.send(framed).await.map(|()| len)
     }
 
     fn frame(&self, message: &impl Message, len: usize) -> Bytes {
