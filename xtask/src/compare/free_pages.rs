@@ -39,7 +39,12 @@ impl Reports {
 }
 
 /// Waits until the memory that is free now has been handed back.
+///
+/// Only whole blocks of 2 MiB are reported. Those in which a single page is still used would follow
+/// by the gigabyte whenever the kernel compacts memory, so it is asked to do that now.
 pub(super) fn wait_for_calm() {
+    // A kernel without the file does not compact later either.
+    let _ = std::fs::write("/proc/sys/vm/compact_memory", "1");
     for _ in 0..WAITS_MAX {
         let before = Reports::now();
         std::thread::sleep(CALM_AFTER);

@@ -23,8 +23,9 @@ pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and for five minutes, which may be longer than the long ones take.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
-The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, and the windows begin after 5 s without a report. Most gets read from the disk.
+The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
+While both cores and the disk are busy, the whole machine stands still for up to 15 ms and resumes at a multiple of 100 ms (`perf sched`), as under a CPU quota of its host. That sets the delay of calm windows.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
