@@ -27,7 +27,7 @@ export async function startLab(): Promise<Lab> {
   };
 }
 
-function startServer(binary: string): { process: ChildProcess; url: Promise<string> } {
+export function startServer(binary: string): { process: ChildProcess; url: Promise<string> } {
   const process = spawn(binary, ["lab", "--no-open"], { stdio: ["ignore", "pipe", "inherit"] });
   const url = new Promise<string>((resolve, reject) => {
     process.on("error", reject);

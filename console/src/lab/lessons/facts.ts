@@ -1,6 +1,7 @@
 // Predicates about a state, which the steps of the lessons use.
 
 import { ids, leaderOf, linkState, majority } from "../quorum.ts";
+import { isBeat } from "../run.ts";
 import type { Cell, ClientOp, Deed, NodeState, State } from "../trace.ts";
 
 export function isUp(state: State, id: number): boolean {
@@ -9,6 +10,11 @@ export function isUp(state: State, id: number): boolean {
 
 export function hears(state: State, from: number, to: number): boolean {
   return from === to || (isUp(state, from) && linkState(state, from, to) !== "cut");
+}
+
+/** Whether a message other than a heartbeat is under way to a member. */
+export function isSentTo(state: State, id: number): boolean {
+  return state.flights.some((flight) => flight.to === id && !isBeat(flight.type));
 }
 
 /** Whether a member can exchange messages with a majority, itself included. */

@@ -6,6 +6,7 @@ import {
   cutOff,
   downMember,
   follower,
+  isSentTo,
   isUp,
   lastIndex,
   newOps,
@@ -167,7 +168,9 @@ export const catchingUp: Lesson = {
       done: (now) => {
         const leader = now.nodes[leaderOf(now)];
         const gone = now.nodes[downMember(now)];
-        return leader !== undefined && gone !== undefined && leader.first > lastIndex(gone) + 1;
+        // Entries that are still under way would reach it after a quick start, and spare it the snapshot.
+        if (!leader || !gone || isSentTo(now, downMember(now))) return false;
+        return leader.first > lastIndex(gone) + 1;
       },
     },
     {
