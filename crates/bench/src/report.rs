@@ -148,10 +148,9 @@ mod tests {
         };
         let mut tally = Tally::new();
         let start = Instant::now();
-        for _ in 0..99 {
-            tally.latency_ns.record(1_000_000).unwrap();
+        for _ in 0..100 {
+            tally.answered_at(start, start, start + Duration::from_millis(1));
         }
-        tally.answered(start, start);
         tally.failed(&CallError::Protocol("broken".into()));
         let outcome = Outcome {
             tally,

@@ -498,18 +498,21 @@ mod tests {
 
     #[test]
     fn tallies_merge_by_second_and_by_error() {
-        let start = Instant::now() - Duration::from_secs(2);
+        let start = Instant::now();
         let mut one = Tally::new();
-        one.answered(start, start);
+        one.answered_at(start, start, start + Duration::from_secs(2));
         one.failed(&CallError::Protocol("x".into()));
         let mut two = Tally::new();
         two.failed(&CallError::Protocol("x".into()));
-        two.refused(start, start, &CallError::Protocol("y".into()));
+        two.answered_at(start, start, start + Duration::from_secs(2));
         two.merge(&one);
         assert_eq!(two.answers_by_second, [0, 0, 2]);
+        let mut three = Tally::new();
+        three.refused(start, start, &CallError::Protocol("y".into()));
+        two.merge(&three);
         assert_eq!(two.refused["y"], 1);
         assert_eq!(two.error_count(), 2);
-        assert_eq!(two.latency_ns.len(), 2);
+        assert_eq!(two.latency_ns.len(), 3);
         assert!(two.latency_ns.max() >= 1_990_000_000);
     }
 }
