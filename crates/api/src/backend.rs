@@ -140,6 +140,10 @@ pub trait RangeChunks: Send {
 
 /// The responses of a call that streams them, which are created one by one.
 pub trait Messages<T>: Send {
+    /// Bytes that are sent before other calls of the connection get a turn. Messages that cost little
+    /// for their size can share a turn, and so a write; by default each has its own.
+    const TURN_BYTES: usize = 0;
+
     /// The next response; `None` after the last and after an error.
     fn next(&mut self) -> impl Future<Output = Option<Result<T, Status>>> + Send;
 }

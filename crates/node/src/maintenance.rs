@@ -5,6 +5,7 @@ use futures_util::TryFutureExt as _;
 use tenet_api::policy::Rights;
 use tenet_api::{Answer, Call, MaintenanceService, Messages, Status};
 use tenet_base::MemberId;
+use tenet_base::limits::SNAPSHOT_TURN_BYTES;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
 use tenet_proto::{ApiError, Code};
@@ -80,6 +81,8 @@ impl MaintenanceService for LocalMember {
 struct Snapshot(SnapshotStream);
 
 impl Messages<pb::SnapshotResponse> for Snapshot {
+    const TURN_BYTES: usize = SNAPSHOT_TURN_BYTES;
+
     async fn next(&mut self) -> Option<Result<pb::SnapshotResponse, Status>> {
         let piece = self.0.next().await?;
         Some(piece.map_err(|reason| {

@@ -14,11 +14,10 @@ use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use tenet_api::{
-    Backend, Front, KvDeleteRange, KvPut, KvRange, KvRangeStream, KvTxn, Messages as _, Method,
+    Backend, Front, KvDeleteRange, KvPut, KvRange, KvRangeStream, KvTxn, Messages, Method,
     RangeAnswer, RangeChunks as _, ServerStream, Status, Unary, VisitServerStream, VisitUnary,
     visit_server_stream, visit_unary,
 };
-use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, SNAPSHOT_TURN_BYTES};
 use tenet_http2::{RequestBody, Responder};
 
 /// Serves one call.
@@ -152,10 +151,13 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             let work = pin!(front.open::<M>(&self.call, request));
             race(&mut self.outbound, self.call.deadline, work).await
         };
-        let mut messages = match opened.flatten() {
-            Ok(messages) => messages,
-            Err(status) => return self.finish(&status),
-        };
+        match opened.flatten() {
+            Ok(messages) => self.send_all(messages).await,
+            Err(status) => self.finish(&status),
+        }
+    }
+
+    async fn send_all<T: prost::Message, S: Messages<T>>(&mut self, mut messages: S) {
         let mut turn_bytes = 0;
         loop {
             let sent = match self.race(pin!(messages.next())).await {
@@ -167,9 +169,8 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
                 return;
             };
             turn_bytes += len;
-            // Yield, so that a fast client does not block other calls of the connection. Only the
-            // blobs of a snapshot are cheap enough for their size to share a turn, and so a write.
-            if len < SNAPSHOT_BLOB_BYTES || turn_bytes >= SNAPSHOT_TURN_BYTES {
+            // Yield, so that a fast client does not block other calls of the connection.
+            if turn_bytes >= S::TURN_BYTES {
                 turn_bytes = 0;
                 tokio::task::yield_now().await;
             }

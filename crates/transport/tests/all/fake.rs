@@ -154,16 +154,26 @@ pub(crate) struct FakeWatches {
     woken: Option<Waker>,
 }
 
-/// A snapshot of three messages and an error.
-pub(crate) struct FakeSnapshot(u64);
+/// A snapshot of three messages and an error. Each message starts a task; its `version` is the number of
+/// those that have run before it.
+#[derive(Default)]
+pub(crate) struct FakeSnapshot {
+    messages: u64,
+    tasks_run: Arc<AtomicUsize>,
+}
 
 impl Messages<pb::SnapshotResponse> for FakeSnapshot {
+    const TURN_BYTES: usize = 64 * 1024;
+
     async fn next(&mut self) -> Option<Result<pb::SnapshotResponse, Status>> {
-        self.0 += 1;
-        Some(match self.0 {
+        self.messages += 1;
+        let tasks_run = Arc::clone(&self.tasks_run);
+        tokio::spawn(async move { tasks_run.fetch_add(1, Ordering::Relaxed) });
+        Some(match self.messages {
             1..=3 => Ok(pb::SnapshotResponse {
-                remaining_bytes: 3 - self.0,
-                blob: Bytes::from(vec![self.0 as u8; 32 * 1024]),
+                remaining_bytes: 3 - self.messages,
+                blob: Bytes::from(vec![self.messages as u8; 32 * 1024]),
+                version: self.tasks_run.load(Ordering::Relaxed).to_string(),
                 ..pb::SnapshotResponse::default()
             }),
             _ => Err(Status::new(Code::Internal, "no more")),
@@ -409,7 +419,7 @@ impl MaintenanceService for Fake {
         _: &Call,
         _: pb::SnapshotRequest,
     ) -> Result<impl Messages<pb::SnapshotResponse> + 'static, Status> {
-        Ok(FakeSnapshot(0))
+        Ok(FakeSnapshot::default())
     }
 }
 

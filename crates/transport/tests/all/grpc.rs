@@ -91,6 +91,19 @@ async fn a_snapshot_is_streamed_and_ends_with_the_error() {
 }
 
 #[tokio::test]
+async fn other_tasks_run_once_a_stream_has_sent_the_bytes_of_its_turn() {
+    let server = Server::start();
+    let mut roomy = h2::client::Builder::new();
+    roomy.initial_window_size(1 << 20);
+    roomy.initial_connection_window_size(1 << 20);
+    let mut client = Client::connect_with(&server.address, &roomy).await;
+    let reply = client.call(SNAPSHOT, &pb::SnapshotRequest {}).await;
+    let messages = reply.messages::<pb::SnapshotResponse>();
+    let tasks_run = Vec::from_iter(messages.iter().map(|message| &message.version));
+    assert_eq!(tasks_run, ["0", "0", "2"]);
+}
+
+#[tokio::test]
 async fn a_thousand_calls_on_one_connection_complete() {
     let server = Server::start();
     server.fake.delay_puts(Duration::from_millis(5));
