@@ -38,13 +38,17 @@ impl Reports {
     }
 }
 
-/// Waits until the memory that is free now has been handed back.
+/// Asks the kernel to compact memory now.
 ///
 /// Only whole blocks of 2 MiB are reported. Those in which a single page is still used would follow
-/// by the gigabyte whenever the kernel compacts memory, so it is asked to do that now.
-pub(super) fn wait_for_calm() {
+/// by the gigabyte whenever the kernel compacts memory by itself.
+pub(super) fn compact_memory() {
     // A kernel without the file does not compact later either.
     let _ = std::fs::write("/proc/sys/vm/compact_memory", "1");
+}
+
+/// Waits until the memory that is free now has been handed back.
+pub(super) fn wait_for_calm() {
     for _ in 0..WAITS_MAX {
         let before = Reports::now();
         std::thread::sleep(CALM_AFTER);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::free_pages::{Reports, is_calm, wait_for_calm};
+use super::free_pages::{Reports, compact_memory, is_calm, wait_for_calm};
 use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
@@ -81,6 +81,7 @@ pub(super) fn stalls(
     for (name, work) in works {
         if !bench.quick {
             forget_files()?;
+            compact_memory();
             wait_for_calm();
         }
         let reports = beside(work, || probe(&server, bench, &space, window))?;
