@@ -3,6 +3,7 @@
 //! glibc copies more than about 2 kB with `rep movsb`. On Zen 3 that is thirty times slower if the target
 //! lies 1 to 31 bytes behind the source, counted within their pages. This is no rare case: long buffers
 //! begin with a page, and one is copied into another behind the header of a frame.
+//! The example `copy_cost` measures it.
 //!
 //! Invariant: addresses only decide how bytes are copied, never the result or its capacity.
 
