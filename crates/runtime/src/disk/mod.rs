@@ -667,6 +667,25 @@ mod tests {
         assert!(!shrinks(&values, 1));
     }
 
+    #[test]
+    fn removed_values_are_freed_in_steps_after_their_last_reader() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut disk = disk(dir.path());
+        disk.ample_bytes = 0;
+        let path = FilePath::new("store/0000000000000001.segment");
+        fs::create_dir(dir.path().join("store")).unwrap();
+        let values = File::create(disk.roots.locate(&path)).unwrap();
+        values.set_len(WAL_SEGMENT_BYTES).unwrap();
+        let (first, last) = (disk.open(&path).unwrap(), disk.open(&path).unwrap());
+        disk.run(vec![DiskOp::Remove { path }]).unwrap();
+        drop(first);
+        // The closer works in order.
+        assert!(shrinks(&removed(&mut disk, "store/2.index"), 30_000));
+        assert_eq!(last.read(WAL_SEGMENT_BYTES - 1, 1).unwrap(), [0][..]);
+        drop(last);
+        assert!(shrinks(&values, 30_000));
+    }
+
     /// Reserves more than any file may have: reserving all free space would take it from every
     /// other user of this disk for a moment.
     #[test]

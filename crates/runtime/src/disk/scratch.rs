@@ -100,8 +100,7 @@ impl ScratchFile {
     ) -> io::Result<ClosedLater> {
         let full = roots.locate(path);
         let writer = create_new(&full)?;
-        // Only for reading, so that closing it cannot shrink what has become a file of the store.
-        let reader = ClosedLater::with_name(File::open(&full)?, full.clone());
+        let reader = ClosedLater::segment(File::open(&full)?, Some(full.clone()))?;
         // The store takes it by a hard link, which not every file system has.
         let link = full.with_extension(format!("link{DRAFT_ENDING}"));
         fs::hard_link(full, &link)?;

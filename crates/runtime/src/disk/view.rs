@@ -15,6 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tenet_base::cores::Cores;
 use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
+use tenet_store::{FileKind, parse_name};
 
 /// `RWF_DONTCACHE` of Linux 6.14.
 const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
@@ -49,10 +50,14 @@ impl DiskView for RealDisk {
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
         let file = open_without_access_times(&self.roots.locate(path));
+        let file = file.and_then(|file| match is_segment(path) {
+            true => ClosedLater::segment(file, None),
+            false => Ok(file.into()),
+        });
         let file = file.map_err(|error| disk_error("open", path.clone(), &error))?;
         Ok(Arc::new(OpenFile {
             path: path.clone(),
-            file: file.into(),
+            file,
         }))
     }
 
@@ -98,6 +103,10 @@ impl DiskView for RealDisk {
             file_system: there.metadata().map_err(failed)?.dev(),
         })
     }
+}
+
+fn is_segment(path: &FilePath) -> bool {
+    matches!(parse_name(path.name()), Some((FileKind::Segment, _)))
 }
 
 /// A file that is open for reading.
