@@ -460,6 +460,10 @@ pub const WAL_SYNC_SLOW_MS: u64 = 10;
 pub const BACKGROUND_REST_STEPS: u32 = 3;
 /// but no longer than this, which is far below [`PEER_SNAPSHOT_PAUSE_MS`].
 pub const BACKGROUND_REST_MS_MAX: u64 = 500;
+/// Time after any sync of the WAL in which a backup rests,
+pub const WAL_IN_USE_MS: u64 = 100;
+/// for this part of the time that its last step took.
+pub const BACKUP_REST_PERCENT: u32 = 50;
 /// The preload after a start and a received snapshot put at most `--preload-bytes` into the page cache, and
 /// at most one in so many bytes of the available memory.
 pub const PRELOAD_MEMORY_SHARE: u64 = 2;

@@ -74,7 +74,7 @@ impl Node {
             match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
-                    let file = node.metrics().disk.pressure.paced(file);
+                    let file = node.metrics().disk.pressure.paced_backup(file);
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
                         node.metrics().snapshots.record(began.elapsed());
                     }

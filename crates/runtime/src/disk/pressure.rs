@@ -4,10 +4,16 @@
 //! after each step for a multiple of the time that it took, so the disk is free for the log most of
 //! the time, however fast it is. They never stop: on a disk that is always slow they take that
 //! multiple longer. Without writes, or beside a WAL that keeps up, they run at full speed.
+//!
+//! Only a backup, which is never urgent, also rests a little beside writes that are still fast. It keeps
+//! two cores and the disk busy, and a limit on those would stop all calls before a sync is slow.
 
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{BACKGROUND_REST_MS_MAX, BACKGROUND_REST_STEPS, WAL_SYNC_SLOW_MS};
+use tenet_base::limits::{
+    BACKGROUND_REST_MS_MAX, BACKGROUND_REST_STEPS, BACKUP_REST_PERCENT, WAL_IN_USE_MS,
+    WAL_SYNC_SLOW_MS,
+};
 
 /// A slow sync counts for this multiple of the time by which it was too slow. Among a thousand syncs a
 /// second, even a healthy disk has one that is a little slow, which must not hold up a backup for long.
@@ -15,38 +21,69 @@ const MEMORY_FACTOR: u32 = 100;
 /// The longest that a slow sync counts.
 const MEMORY_MAX: Duration = Duration::from_secs(1);
 
-/// Until when the slow syncs of the WAL count.
+/// Until when the syncs of the WAL count.
 #[derive(Debug, Default)]
-pub(crate) struct LogPressure(Mutex<Option<Instant>>);
+pub(crate) struct LogPressure(Mutex<Until>);
+
+#[derive(Debug, Default)]
+struct Until {
+    in_use: Option<Instant>,
+    slow: Option<Instant>,
+}
 
 impl LogPressure {
     /// Notes a sync of the WAL that has ended `now`.
     pub(crate) fn synced(&self, now: Instant, took: Duration) {
+        let mut until = self.0.lock();
+        until.in_use = Some(now + Duration::from_millis(WAL_IN_USE_MS));
         if let Some(excess) = took.checked_sub(Duration::from_millis(WAL_SYNC_SLOW_MS)) {
-            let mut until = self.0.lock();
-            *until = until.max(Some(now + MEMORY_MAX.min(excess * MEMORY_FACTOR)));
+            until.slow = until
+                .slow
+                .max(Some(now + MEMORY_MAX.min(excess * MEMORY_FACTOR)));
         }
     }
 
     /// How long background work rests after a step from `began` to `now`.
     pub(crate) fn rest(&self, began: Instant, now: Instant) -> Duration {
-        if self.0.lock().is_none_or(|until| now > until) {
+        if self.0.lock().slow.is_none_or(|until| now > until) {
             return Duration::ZERO;
         }
         let rest = (now - began) * BACKGROUND_REST_STEPS;
         rest.min(Duration::from_millis(BACKGROUND_REST_MS_MAX))
     }
 
-    /// Rests between the items of an iterator. A step is the making of an item and its use, since the
-    /// receiver of a snapshot often writes it to the same disk.
-    pub(crate) fn paced<I: Iterator>(&self, mut steps: I) -> impl Iterator<Item = I::Item> {
-        let mut began = Instant::now();
-        std::iter::from_fn(move || {
-            std::thread::sleep(self.rest(began, Instant::now()));
-            began = Instant::now();
-            steps.next()
-        })
+    /// How long a backup rests after such a step.
+    fn backup_rest(&self, began: Instant, now: Instant) -> Duration {
+        let is_in_use = self.0.lock().in_use.is_some_and(|until| now <= until);
+        let percent = if is_in_use { BACKUP_REST_PERCENT } else { 0 };
+        let rest = (now - began) * percent / 100;
+        let rest = rest.min(Duration::from_millis(BACKGROUND_REST_MS_MAX));
+        rest.max(self.rest(began, now))
     }
+
+    /// Rests between the steps of background work.
+    pub(crate) fn paced<I: Iterator>(&self, steps: I) -> impl Iterator<Item = I::Item> {
+        with_rests(steps, |began, now| self.rest(began, now))
+    }
+
+    /// Rests between the steps of a snapshot for a client.
+    pub(crate) fn paced_backup<I: Iterator>(&self, steps: I) -> impl Iterator<Item = I::Item> {
+        with_rests(steps, |began, now| self.backup_rest(began, now))
+    }
+}
+
+/// A step is the making of an item and its use, since the receiver of a snapshot often writes it to the
+/// same disk.
+fn with_rests<I: Iterator>(
+    mut steps: I,
+    rest: impl Fn(Instant, Instant) -> Duration,
+) -> impl Iterator<Item = I::Item> {
+    let mut began = Instant::now();
+    std::iter::from_fn(move || {
+        std::thread::sleep(rest(began, Instant::now()));
+        began = Instant::now();
+        steps.next()
+    })
 }
 
 #[cfg(test)]
@@ -64,6 +101,20 @@ mod tests {
         assert_eq!(rest(100, 120), ms(20) * BACKGROUND_REST_STEPS);
         assert_eq!(rest(0, 1_000), ms(BACKGROUND_REST_MS_MAX));
         assert_eq!(rest(1_100, 1_120), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_backup_also_rests_a_little_while_the_log_is_in_use() {
+        let (start, ms) = (Instant::now(), Duration::from_millis);
+        let pressure = LogPressure::default();
+        let rest = |began, now| pressure.backup_rest(start + ms(began), start + ms(now));
+        assert_eq!(rest(0, 20), Duration::ZERO);
+        pressure.synced(start + ms(5_000), ms(1));
+        assert_eq!(rest(5_000, 5_020), ms(10));
+        assert_eq!(rest(0, 5_020), ms(BACKGROUND_REST_MS_MAX));
+        assert_eq!(rest(5_000, 5_001 + WAL_IN_USE_MS), Duration::ZERO);
+        pressure.synced(start + ms(6_000), ms(100));
+        assert_eq!(rest(6_000, 6_020), ms(20) * BACKGROUND_REST_STEPS);
     }
 
     #[test]
