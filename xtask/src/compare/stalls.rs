@@ -3,7 +3,7 @@
 //! Both run at a fixed rate, in one window of time after the other until the work is done. The
 //! worst window counts, so that a stall is not hidden by the length of the work.
 
-use std::sync::OnceLock;
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -25,9 +25,10 @@ The worst of many windows is worse than the worst of few, so a quiet store is me
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
 The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
-While both cores and the disk are busy, the whole machine stands still for up to 15 ms and resumes at a multiple of 100 ms (`perf sched`), as under a CPU quota of its host. That sets the delay of calm windows.
+While both cores and the disk are busy, the whole machine stands still for up to 15 ms and resumes at a multiple of 100 ms (`perf sched`), as under a CPU quota of its host.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
+On a machine of its own, its page cache would cause no reports that stop the leader's disk. With `--preload-bytes=0` it keeps no values there.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
@@ -61,8 +62,13 @@ pub(super) fn stalls(
     };
     let long_windows = if bench.quick { 1 } else { LONG_WINDOWS };
     // It outlives its work, so that the removal of its files is not measured.
-    let learner = OnceLock::new();
-    let works: [(&str, Work<'_>); 6] = [
+    let (keep, learners) = mpsc::channel();
+    let join = |contender: &Contender| {
+        let added = contender.add_learner(repo, &server, bench);
+        added.map(|added| drop(keep.send(added)))
+    };
+    let uncached = contender.with_flags("--preload-bytes=0");
+    let works: [(&str, Work<'_>); 7] = [
         ("nothing", &|| idle(SHORT_WINDOWS)),
         ("a compaction, with a checkpoint of the index", &|| {
             compact(&server, bench).and_then(|()| idle(SHORT_WINDOWS))
@@ -72,10 +78,10 @@ pub(super) fn stalls(
             ctl(&format!("snapshot save {}", file.display()))
         }),
         ("nothing, for longer", &|| idle(long_windows)),
-        ("a member that catches up", &|| {
-            let added = contender.add_learner(repo, &server, bench);
-            added.map(|added| drop(learner.set(added)))
+        ("a member that catches up with `--preload-bytes=0`", &|| {
+            join(&uncached)
         }),
+        ("a member that catches up", &|| join(contender)),
     ];
     let mut measured = Vec::new();
     for (name, work) in works {
@@ -90,10 +96,24 @@ pub(super) fn stalls(
             measured.push(Measured { scenario, report });
         }
         let _ = std::fs::remove_file(&file);
+        if let Ok(_learner) = learners.try_recv() {
+            remove_learner(&server, bench)?;
+        }
     }
-    drop(learner);
     measured.extend(starts(&mut server, bench)?);
     Ok(measured)
+}
+
+/// Makes room for another learner.
+fn remove_learner(server: &Server, bench: &Bench) -> Result<(), Failure> {
+    let members = bench.client(server, "member list")?;
+    let learner = members.lines().find(|line| line.ends_with("true"));
+    let (id, _) = learner
+        .and_then(|line| line.split_once(','))
+        .unwrap_or_default();
+    bench
+        .client(server, &format!("member remove {id}"))
+        .map(drop)
 }
 
 /// Kills the server and measures its start, twice.
