@@ -41,6 +41,7 @@ type history struct {
 	facts map[int64][]fact
 	// The newest revision at which each version of a key was seen to be current.
 	current map[version]int64
+	seen    sightings
 	// The number of events of each revision that a watch of all keys has reported.
 	whole           map[int64]int
 	lostGrants      map[int64]*lines.Op
@@ -98,7 +99,7 @@ func gather(all []lines.Line) *history {
 	h := &history{
 		maker: map[int64]bool{}, standing: map[int64]int{}, facts: map[int64][]fact{},
 		lostGrants: map[int64]*lines.Op{}, lostRevokes: map[int64][]int64{}, newest: 1,
-		current: map[version]int64{},
+		current: map[version]int64{}, seen: newSightings(),
 	}
 	for _, line := range all {
 		if line.Op != nil {
@@ -182,6 +183,7 @@ func wholeRevisions(all []lines.Line) map[int64]int {
 func (h *history) add(op *lines.Op) {
 	h.ops = append(h.ops, op)
 	request := op.Request
+	eachPut(request, h.seen.requested)
 	if request.Compact != nil {
 		h.compactions = append(h.compactions, op)
 		if op.Answer != nil && op.Answer.Done {
@@ -231,6 +233,9 @@ func (h *history) seeCurrent(kv *lines.KV, revision int64) {
 }
 
 func (h *history) see(revision int64, key string, kv *lines.KV) {
+	if kv != nil {
+		h.seen.see(kv)
+	}
 	if h.maker[revision] {
 		return
 	}
@@ -257,7 +262,7 @@ func (h *history) fits(s *state) bool {
 			return false
 		}
 	}
-	return true
+	return h.seen.fit(s.revision, s.events)
 }
 
 func (h *history) shownAt(revision int64) int64 {

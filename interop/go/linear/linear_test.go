@@ -106,6 +106,28 @@ func TestNoGuessChangesAKeyThatIsLaterSeenUnchanged(t *testing.T) {
 	}
 }
 
+func TestAGuessMustFitTheVersionsThatAreSeenLater(t *testing.T) {
+	// Revision 2 was not seen, but it has created b.
+	const unseen = `{"op":{"id":1,"client":0,"call":10,"return":20,"request":{"put":{"key":"a","value":"1"}}}}
+{"op":{"id":2,"client":1,"call":10,"return":20,"request":{"put":{"key":"b","value":"2"}}}}
+{"op":{"id":3,"client":2,"call":10,"return":20,"request":{"put":{"key":"b","value":"3"}}}}
+{"op":{"id":4,"client":3,"call":50,"return":60,"request":{"range":{"key":"b"}},"revision":3,"answer":{"range":{"kvs":[{"key":"b","value":"3","create":2,"mod":3,"version":2}],"count":1}}}}
+`
+	all, err := lines.Read(strings.NewReader(unseen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := gather(all)
+	for at, expected := range []bool{false, true, false} {
+		if fits, _ := h.lost(h.model().Init().(*state), &input{op: h.ops[at]}); fits != expected {
+			t.Errorf("operation %d fits revision 2: %v", at+1, fits)
+		}
+	}
+	if wrong := check(t, unseen); len(wrong) != 0 {
+		t.Error(wrong)
+	}
+}
+
 func TestViolationsAreFound(t *testing.T) {
 	for _, change := range []struct{ name, old, new string }{
 		{"a stale read", `"call":12,"return":25`, `"call":21,"return":25`},
