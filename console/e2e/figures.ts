@@ -2,7 +2,7 @@
 // numbers.
 
 import { test } from "vitest";
-import { openPage, startLab } from "./lab.ts";
+import { askForRun, openPage, startLab } from "./lab.ts";
 
 test("figures", { timeout: 300_000 }, async () => {
   const lab = await startLab();
@@ -49,10 +49,12 @@ test("figures", { timeout: 300_000 }, async () => {
     return count / 5;
   });
   console.log(`playing with 7 members: ${frames.toFixed(0)} frames a second`);
-  const answer = await fetch(`${lab.url}api/run`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ members: 7, seed: 7, start: "healthy", end_ms: 70_000, actions: [] }),
+  const answer = await askForRun(lab.url, {
+    members: 7,
+    seed: 7,
+    start: "healthy",
+    end_ms: 70_000,
+    actions: [],
   });
   const { events } = (await answer.json()) as { events: unknown[] };
   console.log(`events of that run: ${events.length}`);

@@ -40,6 +40,12 @@ export function startServer(binary: string): { process: ChildProcess; url: Promi
   return { process, url };
 }
 
+/** Asks the lab at `url` for the run of an input. */
+export function askForRun(url: string, input: object): Promise<Response> {
+  const headers = { "content-type": "application/json" };
+  return fetch(`${url}api/run`, { method: "POST", headers, body: JSON.stringify(input) });
+}
+
 /** Opens a page and collects its violations: errors, and requests to other origins. */
 export async function openPage(lab: Lab, hash = "", options: BrowserContextOptions = {}) {
   const context = await lab.browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });

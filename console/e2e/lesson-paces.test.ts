@@ -7,7 +7,7 @@ import { FIRST, toLink } from "../src/lab/link.ts";
 import { Run } from "../src/lab/run.ts";
 import type { Input, Trace } from "../src/lab/trace.ts";
 import { TENET } from "./browser.ts";
-import { startServer } from "./lab.ts";
+import { askForRun, startServer } from "./lab.ts";
 
 /** The time after the last action in which a step must be done, or offer something new. */
 const STEP_MS_MAX = 6000;
@@ -24,8 +24,7 @@ beforeAll(async () => void (url = await (server = startServer(TENET)).url));
 afterAll(() => void server.process.kill());
 
 async function play(input: Input): Promise<Run> {
-  const headers = { "content-type": "application/json" };
-  const answer = await fetch(`${url}api/run`, { method: "POST", headers, body: JSON.stringify(input) });
+  const answer = await askForRun(url, input);
   return new Run((await answer.json()) as Trace);
 }
 

@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { lessons } from "../src/lab/lessons/index.ts";
 import { fromLink } from "../src/lab/link.ts";
-import { numberOf, openPage, startLab, type Lab } from "./lab.ts";
+import { askForRun, numberOf, openPage, startLab, type Lab } from "./lab.ts";
 
 /**
  * The time on the lab's clock after which a lesson is stuck; the longest takes 5 s. Real time would not
@@ -18,9 +18,7 @@ const STILL_LOOKS_MAX = 100;
 /** With RECORD=1, stores the runs for the lesson tests that need no browser. */
 async function record(id: string, url: string) {
   const { input, at_ms } = fromLink(new URL(url).hash)!;
-  const body = JSON.stringify({ ...input, end_ms: Math.ceil(at_ms) });
-  const headers = { "content-type": "application/json" };
-  const answer = await fetch(`${lab.url}api/run`, { method: "POST", headers, body });
+  const answer = await askForRun(lab.url, { ...input, end_ms: Math.ceil(at_ms) });
   writeFileSync(`src/lab/lessons/runs/${id}.json.gz`, gzipSync(await answer.text(), { level: 9 }));
 }
 
