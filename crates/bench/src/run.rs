@@ -510,6 +510,7 @@ mod tests {
         let mut three = Tally::new();
         three.refused(start, start, &CallError::Protocol("y".into()));
         two.merge(&three);
+        assert_eq!(two.answers_by_second.iter().sum::<u64>(), 3);
         assert_eq!(two.refused["y"], 1);
         assert_eq!(two.error_count(), 2);
         assert_eq!(two.latency_ns.len(), 3);
