@@ -7,14 +7,13 @@
 //! usual; a file that cannot be read is skipped, and reported by whoever needs it.
 
 use crate::background;
-use crate::disk::RealDisk;
+use crate::disk::{RealDisk, is_store_segment};
 use crate::node::Node;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::disk::DiskView;
 use tenet_base::limits::{PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
-use tenet_store::{FileKind, parse_name};
 
 impl Node {
     /// Starts to load the newest files of the store into the page cache, up to
@@ -58,7 +57,7 @@ fn run(node: &Node) {
 fn steps(disk: &impl DiskView, bytes_max: u64) -> impl Iterator<Item = u64> {
     let dir = tenet_member::store_dir();
     let mut names = disk.list(&dir).ok().flatten().unwrap_or_default();
-    names.retain(|name| matches!(parse_name(name), Some((FileKind::Segment, _))));
+    names.retain(|name| is_store_segment(name));
     names.sort_unstable();
     let mut left = bytes_max;
     names.into_iter().rev().flat_map(move |name| {

@@ -3,8 +3,8 @@
 //! The last close of a removed file frees its blocks, which takes seconds for gigabytes. It falls to
 //! whoever drops the last view that reads the file: the applier, or a thread that serves calls.
 //!
-//! Invariant: a segment of the store shrinks only when it has no name and no reader. Each reader, in
-//! any process of Tenet, holds a shared lock on it.
+//! Invariant: a segment of the store shrinks only when it has no name and no reader. Each reader that
+//! outlives a single read, in any process of Tenet, holds a shared lock on it.
 
 use super::system::uninterrupted;
 use std::fs::{self, File};

@@ -5,7 +5,6 @@
 //! where they came from. Without these counts no segment is cold.
 
 use tenet_base::disk::FilePath;
-use tenet_store::{FileKind, parse_name};
 
 /// Fewer bytes than these may be the file system's own reads.
 const FETCHED_BYTES_MIN: u64 = 256 * 1024;
@@ -20,8 +19,7 @@ pub(super) struct NewSegment {
 impl NewSegment {
     /// `None` for other files.
     pub(super) fn begin(path: &FilePath) -> Option<NewSegment> {
-        let (kind, _) = parse_name(path.name())?;
-        let path = (kind == FileKind::Segment).then(|| path.clone())?;
+        let path = super::is_store_segment(path.name()).then(|| path.clone())?;
         let before = Counts::of_thread()?;
         Some(NewSegment { path, before })
     }

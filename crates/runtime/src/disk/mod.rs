@@ -334,6 +334,13 @@ impl Disk for RealDisk {
     }
 }
 
+pub(crate) fn is_store_segment(name: &str) -> bool {
+    matches!(
+        tenet_store::parse_name(name),
+        Some((tenet_store::FileKind::Segment, _))
+    )
+}
+
 fn is_index(path: &FilePath) -> bool {
     path.as_str().ends_with(INDEX_ENDING)
 }

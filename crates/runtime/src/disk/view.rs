@@ -2,7 +2,7 @@
 
 use super::closer::ClosedLater;
 use super::system::{fill, list, open_without_access_times, read_past_cache, uninterrupted};
-use super::{RealDisk, disk_error};
+use super::{RealDisk, disk_error, is_store_segment};
 use crate::cores::RealCores;
 use bytes::{Bytes, BytesMut};
 use rustix::fs::{Advice, fadvise};
@@ -15,7 +15,6 @@ use std::path::Path;
 use std::sync::Arc;
 use tenet_base::cores::Cores;
 use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
-use tenet_store::{FileKind, parse_name};
 
 /// `RWF_DONTCACHE` of Linux 6.14.
 const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
@@ -50,7 +49,7 @@ impl DiskView for RealDisk {
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
         let file = open_without_access_times(&self.roots.locate(path));
-        let file = file.and_then(|file| match is_segment(path) {
+        let file = file.and_then(|file| match is_store_segment(path.name()) {
             true => ClosedLater::segment(file, None),
             false => Ok(file.into()),
         });
@@ -103,10 +102,6 @@ impl DiskView for RealDisk {
             file_system: there.metadata().map_err(failed)?.dev(),
         })
     }
-}
-
-fn is_segment(path: &FilePath) -> bool {
-    matches!(parse_name(path.name()), Some((FileKind::Segment, _)))
 }
 
 /// A file that is open for reading.
