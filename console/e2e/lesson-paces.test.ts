@@ -23,9 +23,10 @@ let url: string;
 beforeAll(async () => void (url = await (server = startServer(TENET)).url));
 afterAll(() => void server.process.kill());
 
-async function play(input: Input): Promise<Run> {
+/** Like the page, this keeps the states of the run `before` up to the last action. */
+async function play(input: Input, before?: Run): Promise<Run> {
   const answer = await askForRun(url, input);
-  return new Run((await answer.json()) as Trace);
+  return new Run((await answer.json()) as Trace, before, (input.actions.at(-1)?.at_ms ?? 0) * 1000);
 }
 
 /** Numbers from 0 up to 1 that follow from the seed. */
@@ -61,7 +62,7 @@ async function stuckAt(lesson: Lesson, reader: number): Promise<string | null> {
     const actions = offer.deeds.map((deed) => ({ at_ms: now_ms + 1, ...deed }));
     const end_ms = now_ms + hesitation_ms + STEP_MS_MAX;
     input = { ...input, actions: [...input.actions, ...actions], end_ms };
-    run = await play(input);
+    run = await play(input, run);
     places = reached(run, lesson);
   }
   return toLink({ input, at_ms: 0, lesson: lesson.id });

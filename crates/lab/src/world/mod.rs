@@ -3,7 +3,8 @@
 //! After every input to a consensus core, [`World::tell`] carries out the core's output, describes
 //! the event in a sentence and records it. Invariants: only the queue decides what happens next;
 //! random numbers are drawn in the order of events; results of canceled work, or from before a
-//! restart of a member, are recognized by their number and ignored.
+//! restart of a member, are recognized by their number and ignored; what is recorded up to a moment
+//! does not depend on later actions or on the length of the run.
 
 mod actions;
 mod clients;
@@ -87,7 +88,7 @@ struct World<'a> {
     rng: SplitMix64,
     /// Scheduled events by (time, number), so that events at the same time keep their order.
     queue: BTreeMap<(u64, u64), Due>,
-    /// The source of unique numbers for events, messages, syncs and reads.
+    /// The source of unique numbers for events, syncs and reads. No trace shows them.
     next_number: u64,
     group: Group,
     nodes: Vec<Node>,

@@ -32,6 +32,9 @@ pub(super) struct Network {
     /// When the last message of a link arrives.
     last_us: [[u64; COUNT]; COUNT],
     flights: BTreeMap<u64, Travelling>,
+    /// The id of the last message. The numbers of the queue would not do: they count all actions of
+    /// the user, also those to come.
+    last_id: u64,
 }
 
 #[derive(Debug)]
@@ -64,7 +67,8 @@ impl World<'_> {
             }
             let lossy = link == LinkState::Lossy && self.rng.below(100) < LOSS_PERCENT;
             let lost = lossy || link == LinkState::Cut;
-            let id = self.number();
+            self.network.last_id += 1;
+            let id = self.network.last_id;
             let due_us = if lost {
                 self.now_us + takes_us / 2
             } else {

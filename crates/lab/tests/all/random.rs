@@ -85,6 +85,21 @@ proptest! {
         let again = tenet_lab::run(&Input::Session(session));
         prop_assert_eq!(trace.seal(), again.seal());
     }
+
+    /// The page keeps what it has shown when a person acts or the run gets longer.
+    #[test]
+    fn the_past_does_not_depend_on_what_follows(session in sessions(), share in 0.0..1.0f64) {
+        let end_ms = 1 + (session.end_ms as f64 * share) as u64;
+        let mut earlier = Session { end_ms, ..session.clone() };
+        earlier.actions.retain(|timed| timed.at_ms <= end_ms);
+        let (past, whole) = (run(earlier), run(session));
+        prop_assert_eq!(&past.start, &whole.start);
+        let same = whole.events.partition_point(|event| event.at_us <= past.end_us);
+        prop_assert_eq!(past.events.len(), same);
+        for (then, later) in past.events.iter().zip(&whole.events) {
+            prop_assert_eq!(then, later);
+        }
+    }
 }
 
 #[test]
