@@ -4,7 +4,8 @@
 //! whoever drops the last view that reads the file: the applier, or a thread that serves calls.
 //!
 //! Invariant: a segment of the store shrinks only when it has no name and no reader. Each reader that
-//! outlives a single read, in any process of Tenet, holds a shared lock on it.
+//! outlives a single read, in any process of Tenet, holds a shared lock on it. A single read of a segment
+//! that is being removed fails either way: it is short, or finds no file.
 
 use super::system::uninterrupted;
 use std::fs::{self, File};
@@ -36,7 +37,7 @@ static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
 
 fn close(closing: Closing) {
     let _ = match closing.is_segment {
-        true => shrink_segment(&closing.file),
+        true => shrink_segment(&closing.file, &HAS_READER_WITHOUT_LOCK),
         false => shrink(&closing.file),
     };
     with_rest(|| drop(closing));
@@ -63,8 +64,8 @@ fn shrink(file: &File) -> io::Result<()> {
 }
 
 /// Frees the blocks of a removed segment in steps, if this is its last reader.
-fn shrink_segment(reader: &File) -> io::Result<()> {
-    if reader.metadata()?.nlink() > 0 || HAS_READER_WITHOUT_LOCK.load(Ordering::SeqCst) {
+fn shrink_segment(reader: &File, has_reader_without_lock: &AtomicBool) -> io::Result<()> {
+    if reader.metadata()?.nlink() > 0 || has_reader_without_lock.load(Ordering::SeqCst) {
         return Ok(());
     }
     reader.try_lock()?;
@@ -73,13 +74,13 @@ fn shrink_segment(reader: &File) -> io::Result<()> {
 }
 
 /// Keeps a segment from shrinking while `reader` is open. Fails if it was removed since it was opened.
-fn hold(reader: &File) -> io::Result<()> {
+fn hold(reader: &File, has_reader_without_lock: &AtomicBool) -> io::Result<()> {
     let locked = uninterrupted(|| Ok(reader.try_lock_shared()?));
     if reader.metadata()?.nlink() == 0 {
         return Err(io::ErrorKind::NotFound.into());
     }
     if locked.is_err() {
-        HAS_READER_WITHOUT_LOCK.store(true, Ordering::SeqCst);
+        has_reader_without_lock.store(true, Ordering::SeqCst);
     }
     Ok(())
 }
@@ -113,7 +114,7 @@ impl ClosedLater {
             name,
             is_segment: true,
         };
-        hold(&closing.file)?;
+        hold(&closing.file, &HAS_READER_WITHOUT_LOCK)?;
         Ok(ClosedLater(Some(closing)))
     }
 }
@@ -201,6 +202,23 @@ mod tests {
         assert_eq!(steps_left(last), 1);
         let error = ClosedLater::segment(late, None).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::NotFound);
+    }
+
+    #[test]
+    fn a_segment_stays_whole_for_a_reader_that_got_no_lock() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("segment");
+        let other_program = File::create(&path).unwrap();
+        other_program.set_len(3 * STEP_BYTES).unwrap();
+        let [early, late] = [(); 2].map(|()| File::open(&path).unwrap());
+        let has_reader_without_lock = AtomicBool::new(false);
+        other_program.lock().unwrap();
+        hold(&early, &has_reader_without_lock).unwrap();
+        other_program.unlock().unwrap();
+        hold(&late, &has_reader_without_lock).unwrap();
+        fs::remove_file(path).unwrap();
+        shrink_segment(&late, &has_reader_without_lock).unwrap();
+        assert_eq!(early.metadata().unwrap().len(), 3 * STEP_BYTES);
     }
 
     #[test]
