@@ -36,30 +36,14 @@ type history struct {
 	shown  []int64
 	newest int64
 	// The last time in the history.
-	newestTime int64
-	// Key-values and deletes that were seen at revisions without a known maker.
-	facts map[int64][]fact
-	// The newest revision at which each version of a key was seen to be current.
-	current map[version]int64
-	seen    sightings
-	// The number of events of each revision that a watch of all keys has reported.
-	whole           map[int64]int
+	newestTime      int64
+	seen            sightings
 	lostGrants      map[int64]*lines.Op
 	lostRevokes     map[int64][]int64
 	lostCompactions []*lines.Op
 	compactions     []*lines.Op
 	// The revisions of the acknowledged compactions, in ascending order.
 	doneCompactions []int64
-}
-
-type version struct {
-	key string
-	mod int64
-}
-
-type fact struct {
-	key string
-	kv  *lines.KV
 }
 
 // Result is the result of a check.
@@ -97,9 +81,8 @@ func Check(all []lines.Line, limit time.Duration) Result {
 
 func gather(all []lines.Line) *history {
 	h := &history{
-		maker: map[int64]bool{}, standing: map[int64]int{}, facts: map[int64][]fact{},
+		maker: map[int64]bool{}, standing: map[int64]int{}, seen: gatherSightings(all),
 		lostGrants: map[int64]*lines.Op{}, lostRevokes: map[int64][]int64{}, newest: 1,
-		current: map[version]int64{}, seen: newSightings(),
 	}
 	for _, line := range all {
 		if line.Op != nil {
@@ -107,7 +90,6 @@ func gather(all []lines.Line) *history {
 		}
 	}
 	slices.Sort(h.doneCompactions)
-	h.whole = wholeRevisions(all)
 	first := map[int64]int64{}
 	show := func(revision, at int64) {
 		h.newest = max(h.newest, revision)
@@ -120,19 +102,10 @@ func gather(all []lines.Line) *history {
 		switch {
 		case line.Op != nil && line.Op.Answer != nil:
 			show(line.Op.Revision, line.Op.Return)
-			h.seeAnswer(line.Op)
 		case line.Told != nil:
 			show(line.Told.Revision, line.Told.At)
 			for _, event := range line.Told.Events {
 				show(event.KV.Mod, line.Told.At)
-				kv := &event.KV
-				if event.Deleted {
-					kv = nil
-				}
-				h.see(event.KV.Mod, event.KV.Key, kv)
-				if event.Prev != nil {
-					h.seeCurrent(event.Prev, event.KV.Mod-1)
-				}
 			}
 		}
 	}
@@ -147,43 +120,9 @@ func gather(all []lines.Line) *history {
 	return h
 }
 
-// wholeRevisions counts the events of each revision that was reported to a watch of all keys ever
-// written.
-func wholeRevisions(all []lines.Line) map[int64]int {
-	var written []string
-	for _, line := range all {
-		if line.Op != nil {
-			eachPut(line.Op.Request, func(put *lines.Put) { written = append(written, put.Key) })
-		}
-	}
-	if len(written) == 0 {
-		return nil
-	}
-	first, last := slices.Min(written), slices.Max(written)
-	everything := map[int64]map[int64]int{}
-	for _, line := range all {
-		if w := line.Watch; w != nil && !w.NoPut && !w.NoDelete && w.Key <= first && (w.End == "\x00" || w.End > last) {
-			everything[w.ID] = map[int64]int{}
-		}
-	}
-	whole := map[int64]int{}
-	for _, line := range all {
-		if line.Told == nil || line.Told.Watch == nil || everything[*line.Told.Watch] == nil {
-			continue
-		}
-		told := everything[*line.Told.Watch]
-		for _, event := range line.Told.Events {
-			told[event.KV.Mod]++
-			whole[event.KV.Mod] = max(whole[event.KV.Mod], told[event.KV.Mod])
-		}
-	}
-	return whole
-}
-
 func (h *history) add(op *lines.Op) {
 	h.ops = append(h.ops, op)
 	request := op.Request
-	eachPut(request, h.seen.requested)
 	if request.Compact != nil {
 		h.compactions = append(h.compactions, op)
 		if op.Answer != nil && op.Answer.Done {
@@ -205,64 +144,6 @@ func (h *history) add(op *lines.Op) {
 	case op.Answer != nil && stands(op):
 		h.standing[op.Revision]++
 	}
-}
-
-func (h *history) seeAnswer(op *lines.Op) {
-	at := op.Revision
-	if wrote(*op.Answer) {
-		at--
-	}
-	if readsThePast(op.Request) {
-		at = 0
-	}
-	eachKV(op.Answer, func(kv *lines.KV) { h.seeCurrent(kv, at) })
-}
-
-func readsThePast(request lines.Request) bool {
-	if request.Txn != nil {
-		return slices.ContainsFunc(request.Txn.Success, readsThePast) || slices.ContainsFunc(request.Txn.Failure, readsThePast)
-	}
-	return request.Range != nil && request.Range.Revision > 0
-}
-
-// seeCurrent records a key-value that had not been replaced at a revision.
-func (h *history) seeCurrent(kv *lines.KV, revision int64) {
-	h.see(kv.Mod, kv.Key, kv)
-	seen := version{kv.Key, kv.Mod}
-	h.current[seen] = max(h.current[seen], revision)
-}
-
-func (h *history) see(revision int64, key string, kv *lines.KV) {
-	if kv != nil {
-		h.seen.see(kv)
-	}
-	if h.maker[revision] {
-		return
-	}
-	one := fact{key, kv}
-	if !slices.ContainsFunc(h.facts[revision], func(other fact) bool { return reflect.DeepEqual(one, other) }) {
-		h.facts[revision] = append(h.facts[revision], one)
-	}
-}
-
-// fits reports whether the newest revision of a state matches everything that was seen of it.
-func (h *history) fits(s *state) bool {
-	if count, ok := h.whole[s.revision]; ok && len(s.events) != count {
-		return false
-	}
-	for _, event := range s.events {
-		if event.Prev != nil && h.current[version{event.Prev.Key, event.Prev.Mod}] >= s.revision {
-			return false
-		}
-	}
-	for _, fact := range h.facts[s.revision] {
-		if !slices.ContainsFunc(s.events, func(event lines.Event) bool {
-			return event.KV.Key == fact.key && event.Deleted == (fact.kv == nil) && (fact.kv == nil || *fact.kv == event.KV)
-		}) {
-			return false
-		}
-	}
-	return h.seen.fit(s.revision, s.events)
 }
 
 func (h *history) shownAt(revision int64) int64 {

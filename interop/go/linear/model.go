@@ -92,7 +92,7 @@ func (h *history) lost(s *state, in *input) (bool, *state) {
 		}
 		next, _ = run(from, request)
 	}
-	if next == nil || next.revision == s.revision || !h.fits(next) {
+	if next == nil || next.revision == s.revision || !h.seen.fit(next.revision, next.events) {
 		return false, nil
 	}
 	return true, next
@@ -108,7 +108,7 @@ func (h *history) ending(s *state, in *input) (bool, *state) {
 		return false, nil
 	}
 	next := h.without(s, in.ends)
-	if next == nil || next.revision == s.revision || !h.fits(next) {
+	if next == nil || next.revision == s.revision || !h.seen.fit(next.revision, next.events) {
 		return false, nil
 	}
 	return true, next
