@@ -41,9 +41,10 @@ use tenet_base::{ClusterId, MemberId};
 
 /// The number of neighbouring segments of one level that are merged.
 const MERGE_FANIN: usize = 8;
-/// A segment in memory with so many bytes of records is sealed as it is, and neighbours with four times
-/// as many are not merged: the copy would cost more than the longer list.
-const LARGE_SEGMENT_BYTES: usize = 32 * 1024;
+/// A segment in memory with so many bytes of records is sealed as it is, and neighbours with as many on
+/// average are not merged: the copy would cost more than the longer list. With a higher limit for sealing,
+/// segments between the two would pile up, and one write would wait for the copy of them all.
+const LARGE_SEGMENT_BYTES: usize = 16 * 1024;
 /// Target size of a file, if there is space.
 pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 
@@ -564,8 +565,10 @@ impl Store {
         while let Some(start) = self.list.tail.len().checked_sub(MERGE_FANIN) {
             let level = self.list.tail[start].level;
             let group = &self.list.tail[start..];
-            let is_large = group.iter().map(data_bytes).sum::<usize>() >= 4 * LARGE_SEGMENT_BYTES;
-            if is_large || group.iter().any(|placed| placed.level != level) || !joinable(group) {
+            let bytes: usize = group.iter().map(data_bytes).sum();
+            let is_large = bytes >= MERGE_FANIN * LARGE_SEGMENT_BYTES;
+            let is_mixed = group.iter().any(|placed| placed.level != level);
+            if is_large || is_mixed || !joinable_with(group, bytes) {
                 return;
             }
             let merged = Placed::new(merge(group), level + 1);
@@ -609,8 +612,12 @@ fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
         }
         let (mut len, mut bytes) = (1, rest[0].segment.bytes());
         let is_draft = |at: usize| rest[at].segment.draft().is_some();
-        let fits = |at: usize| !is_draft(0) && !is_draft(at) && joinable(&rest[..=at]);
-        while len < rest.len() && bytes < FILE_BYTES && fits(len) {
+        let mut joined_bytes = data_bytes(&rest[0]);
+        while len < rest.len() && bytes < FILE_BYTES && !is_draft(0) && !is_draft(len) {
+            joined_bytes += data_bytes(&rest[len]);
+            if !joinable_with(&rest[..=len], joined_bytes) {
+                break;
+            }
             bytes += rest[len].segment.bytes();
             len += 1;
         }
@@ -622,7 +629,11 @@ fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
 
 /// Whether one segment can hold the group, by its bytes and by the span of its revisions.
 fn joinable(group: &[Placed]) -> bool {
-    let bytes: usize = group.iter().map(data_bytes).sum();
+    joinable_with(group, group.iter().map(data_bytes).sum())
+}
+
+/// The same in constant time, given the `bytes` of its records.
+fn joinable_with(group: &[Placed], bytes: usize) -> bool {
     let (first, last) = (&group[0], &group[group.len() - 1]);
     let span = last.segment.directory().last_main() - first.first.main;
     bytes <= DATA_BYTES_MAX && u32::try_from(span).is_ok()

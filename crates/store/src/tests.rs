@@ -9,6 +9,7 @@ use crate::{
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_disk::{MemoryDisk, MemoryScratch};
@@ -645,7 +646,7 @@ fn the_tail_stays_short_and_segments_span_any_gap() {
 
 #[test]
 fn a_large_batch_is_not_copied_again_and_the_tail_has_a_bound() {
-    for (batch_bytes, is_kept) in [(17_000, false), (40_000, true)] {
+    for (batch_bytes, is_kept) in [(15_000, false), (17_000, true), (40_000, true)] {
         let (mut store, first) = (new_store(), Rev::new(2, 0));
         let address = |view: &View| view.get(first).unwrap().expect("there").as_ptr().addr();
         let mut views = Vec::new();
@@ -673,6 +674,30 @@ fn a_record_is_read_where_it_was_encoded() {
         });
         let read = store.view().get(rev).unwrap().expect("there");
         assert_eq!(read.as_ptr().addr(), address);
+    }
+}
+
+/// All members of a cluster would do it for the same write, which waits meanwhile.
+#[test]
+fn no_batch_copies_most_of_a_buffer() {
+    for batch_bytes in [100, 200, 300, 600, 1_000, 3_000, 4_000, 10_000, 20_000] {
+        let mut store = new_store();
+        let mut before = store.view();
+        for main in 2..3 * STORE_SEGMENT_BYTES / 2 / batch_bytes {
+            let record = vec![7; batch_bytes];
+            store.append(Rev::new(main as i64, 0), false, |out| out.extend(record));
+            let view = store.view();
+            let segments = |view: &View| [&view.sealed[..], &view.tail[..]].concat();
+            let (old, mut new) = (segments(&before), segments(&view));
+            new.retain(|new| {
+                !old.iter()
+                    .any(|old| Arc::ptr_eq(&old.segment, &new.segment))
+            });
+            let made_bytes: u64 = new.iter().map(|new| new.segment.bytes()).sum();
+            let share = made_bytes as f64 / STORE_SEGMENT_BYTES as f64;
+            assert!(share < 0.25, "{share} with batches of {batch_bytes} bytes");
+            before = view;
+        }
     }
 }
 
