@@ -568,7 +568,7 @@ impl Store {
             let bytes: usize = group.iter().map(data_bytes).sum();
             let is_large = bytes >= MERGE_FANIN * LARGE_SEGMENT_BYTES;
             let is_mixed = group.iter().any(|placed| placed.level != level);
-            if is_large || is_mixed || !joinable_with(group, bytes) {
+            if is_large || is_mixed || !joinable(group, bytes) {
                 return;
             }
             let merged = Placed::new(merge(group), level + 1);
@@ -615,7 +615,7 @@ fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
         let mut joined_bytes = data_bytes(&rest[0]);
         while len < rest.len() && bytes < FILE_BYTES && !is_draft(0) && !is_draft(len) {
             joined_bytes += data_bytes(&rest[len]);
-            if !joinable_with(&rest[..=len], joined_bytes) {
+            if !joinable(&rest[..=len], joined_bytes) {
                 break;
             }
             bytes += rest[len].segment.bytes();
@@ -627,13 +627,8 @@ fn runs(mut rest: &[Placed]) -> impl Iterator<Item = &[Placed]> {
     })
 }
 
-/// Whether one segment can hold the group, by its bytes and by the span of its revisions.
-fn joinable(group: &[Placed]) -> bool {
-    joinable_with(group, group.iter().map(data_bytes).sum())
-}
-
-/// The same in constant time, given the `bytes` of its records.
-fn joinable_with(group: &[Placed], bytes: usize) -> bool {
+/// Whether one segment can hold the group, by the `bytes` of its records and by the span of its revisions.
+fn joinable(group: &[Placed], bytes: usize) -> bool {
     let (first, last) = (&group[0], &group[group.len() - 1]);
     let span = last.segment.directory().last_main() - first.first.main;
     bytes <= DATA_BYTES_MAX && u32::try_from(span).is_ok()

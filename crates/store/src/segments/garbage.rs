@@ -1,6 +1,6 @@
 //! Chooses the files for a rewrite. It must not know whether one may run.
 
-use super::{FILE_BYTES, FileId, Released, Store, joinable};
+use super::{FILE_BYTES, FileId, Released, Store, data_bytes, joinable};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
@@ -96,16 +96,17 @@ impl Store {
         gone: impl Fn(usize) -> u64,
         worth: impl Fn(usize) -> bool,
     ) -> Range<usize> {
-        let (mut read, mut kept) = (0, 0);
+        let (mut read, mut kept, mut joined_bytes) = (0, 0, 0);
         let mut range = at..at;
         while range.end < self.stored && worth(range.end) {
-            let segment = &self.list.sealed[range.end].segment;
-            read += segment.bytes();
-            kept += segment.bytes() - gone(range.end);
+            let placed = &self.list.sealed[range.end];
+            read += placed.segment.bytes();
+            kept += placed.segment.bytes() - gone(range.end);
+            joined_bytes += data_bytes(placed);
             let fits = range.is_empty()
                 || (read <= STORE_REWRITE_BYTES_MAX
                     && kept <= self.file_bytes
-                    && joinable(&self.list.sealed[range.start..=range.end]));
+                    && joinable(&self.list.sealed[range.start..=range.end], joined_bytes));
             if !fits {
                 break;
             }
