@@ -1,7 +1,6 @@
 //! The writer's side of the store.
 //!
-//! A batch of appends becomes one small immutable segment. Eight small neighbours of one level are merged
-//! into one of the next, and once their shared buffer is full they are sealed. A flush
+//! A batch of appends becomes one small immutable segment of the [`tail`], which is sealed later. A flush
 //! writes the sealed segments that are in memory into files, from which they are read from then
 //! on. So the list of sealed segments begins with files and ends with segments that are only in
 //! memory. A view is two lists: the sealed segments, which change rarely, and the short tail after
@@ -16,6 +15,7 @@
 mod garbage;
 mod released;
 mod spill;
+mod tail;
 mod unindexed;
 
 pub use unindexed::Unindexed;
@@ -39,12 +39,6 @@ use std::sync::Arc;
 use tenet_base::disk::FilePath;
 use tenet_base::{ClusterId, MemberId};
 
-/// The number of neighbouring segments of one level that are merged.
-const MERGE_FANIN: usize = 8;
-/// A segment in memory with so many bytes of records is sealed as it is, and neighbours with as many on
-/// average are not merged: the copy would cost more than the longer list. With a higher limit for sealing,
-/// segments between the two would pile up, and one write would wait for the copy of them all.
-const LARGE_SEGMENT_BYTES: usize = 16 * 1024;
 /// Target size of a file, if there is space.
 pub(crate) const FILE_BYTES: u64 = 32 * 1024 * 1024;
 
@@ -549,49 +543,6 @@ impl Store {
         }
         files
     }
-
-    /// Moves the pending records to the tail.
-    fn end_batch(&mut self) {
-        let Some(segment) = self.pending.cut() else {
-            return;
-        };
-        self.bytes += segment.bytes();
-        Arc::make_mut(&mut self.list.tail).push(Placed::new(segment, 0));
-        self.merge_tail();
-    }
-
-    /// Merges the newest segments while there are enough of one level.
-    fn merge_tail(&mut self) {
-        while let Some(start) = self.list.tail.len().checked_sub(MERGE_FANIN) {
-            let level = self.list.tail[start].level;
-            let group = &self.list.tail[start..];
-            let bytes: usize = group.iter().map(data_bytes).sum();
-            let is_large = bytes >= MERGE_FANIN * LARGE_SEGMENT_BYTES;
-            let is_mixed = group.iter().any(|placed| placed.level != level);
-            if is_large || is_mixed || !joinable(group, bytes) {
-                return;
-            }
-            let merged = Placed::new(merge(group), level + 1);
-            let tail = Arc::make_mut(&mut self.list.tail);
-            tail.truncate(start);
-            tail.push(merged);
-        }
-    }
-
-    /// Turns the whole tail into sealed segments.
-    fn seal_tail(&mut self) {
-        let tail = std::mem::take(&mut self.list.tail);
-        let is_small = |placed: &Placed| data_bytes(placed) < LARGE_SEGMENT_BYTES;
-        let groups = tail.chunk_by(|one, next| is_small(one) && is_small(next));
-        for run in groups.flat_map(runs) {
-            let placed = match run {
-                [one] => one.clone(),
-                group => Placed::new(merge(group), 0),
-            };
-            Arc::make_mut(&mut self.list.sealed).push(placed);
-            self.released.push(Released::default());
-        }
-    }
 }
 
 fn data_bytes(placed: &Placed) -> usize {
@@ -632,15 +583,4 @@ fn joinable(group: &[Placed], bytes: usize) -> bool {
     let (first, last) = (&group[0], &group[group.len() - 1]);
     let span = last.segment.directory().last_main() - first.first.main;
     bytes <= DATA_BYTES_MAX && u32::try_from(span).is_ok()
-}
-
-/// Merges a group of segments in memory into one.
-fn merge(group: &[Placed]) -> Segment {
-    let records = group.iter().map(|placed| placed.segment.directory().len());
-    let bytes = group.iter().map(data_bytes);
-    let mut builder = SegmentBuilder::with_capacity(records.sum(), bytes.sum());
-    for Placed { segment, .. } in group {
-        builder.extend(segment);
-    }
-    builder.cut().expect("segments have records")
 }

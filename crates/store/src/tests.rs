@@ -3,13 +3,13 @@
 pub(crate) mod cold;
 mod hints;
 mod reads;
+mod tail;
 
 use crate::{
     CachedView, Cut, Job, ReadError, RecordSet, Records, Rev, SideContents, Store, View, open,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use tenet_base::disk::{DiskView, FilePath};
 use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_disk::{MemoryDisk, MemoryScratch};
@@ -611,94 +611,6 @@ fn pending_records_are_read_back_before_a_view_shows_them() {
     assert!(!is_there(old.get(Rev::new(2, 0))));
     assert!(is_there(store.view().get(Rev::new(2, 0))));
     assert!(!is_there(store.get(Rev::new(2, 1))));
-}
-
-#[test]
-fn the_tail_stays_short_and_segments_span_any_gap() {
-    let mut world = World::new(17);
-    for main in 2..5_000 {
-        world.store.append(Rev::new(main, 0), false, |out| {
-            out.extend_from_slice(&[0; 100])
-        });
-        let view = world.store.view();
-        assert!(view.tail.len() <= 32, "{} in the tail", view.tail.len());
-    }
-    for main in [1 << 33, 1 << 34, (1 << 34) + 1, i64::MAX] {
-        world
-            .store
-            .append(Rev::new(main, 0), false, |out| out.push(1));
-        world
-            .store
-            .append(Rev::new(main, 1), false, |out| out.push(2));
-    }
-    for main in [4_999, 1 << 34, i64::MAX] {
-        world.store.release(Rev::new(main, 0));
-    }
-    world.next = 5_000;
-    world.flush(true);
-    let view = world.store.view();
-    for main in [1 << 33, 1 << 34, (1 << 34) + 1, i64::MAX] {
-        let found = view.get(Rev::new(main, 1)).expect("readable");
-        assert_eq!(found.as_deref(), Some(&[2][..]));
-    }
-    assert!(view.sealed.len() <= 5 + 500_000 / STORE_SEGMENT_BYTES);
-}
-
-#[test]
-fn a_large_batch_is_not_copied_again_and_the_tail_has_a_bound() {
-    for (batch_bytes, is_kept) in [(15_000, false), (17_000, true), (40_000, true)] {
-        let (mut store, first) = (new_store(), Rev::new(2, 0));
-        let address = |view: &View| view.get(first).unwrap().expect("there").as_ptr().addr();
-        let mut views = Vec::new();
-        for main in 2..200 {
-            let record = vec![7; batch_bytes];
-            store.append(Rev::new(main, 0), false, |out| out.extend(record));
-            views.push(store.view());
-        }
-        assert!(views.iter().all(|view| view.tail.len() <= 64));
-        assert_eq!(address(&views[0]) == address(&store.view()), is_kept);
-    }
-}
-
-#[test]
-fn a_record_is_read_where_it_was_encoded() {
-    let mut store = new_store();
-    for (bytes, main) in [40_000, 600_000, 600_000, 2 * STORE_SEGMENT_BYTES, 1]
-        .into_iter()
-        .zip(2..)
-    {
-        let (rev, mut address) = (Rev::new(main, 0), 0);
-        store.append_in_place(rev, false, bytes, |out| {
-            address = out.as_ptr().addr();
-            out.resize(bytes, 7);
-        });
-        let read = store.view().get(rev).unwrap().expect("there");
-        assert_eq!(read.as_ptr().addr(), address);
-    }
-}
-
-/// All members of a cluster would do it for the same write, which waits meanwhile.
-#[test]
-fn no_batch_copies_most_of_a_buffer() {
-    for batch_bytes in [100, 200, 300, 600, 1_000, 3_000, 4_000, 10_000, 20_000] {
-        let mut store = new_store();
-        let mut before = store.view();
-        for main in 2..3 * STORE_SEGMENT_BYTES / 2 / batch_bytes {
-            let record = vec![7; batch_bytes];
-            store.append(Rev::new(main as i64, 0), false, |out| out.extend(record));
-            let view = store.view();
-            let segments = |view: &View| [&view.sealed[..], &view.tail[..]].concat();
-            let (old, mut new) = (segments(&before), segments(&view));
-            new.retain(|new| {
-                !old.iter()
-                    .any(|old| Arc::ptr_eq(&old.segment, &new.segment))
-            });
-            let made_bytes: u64 = new.iter().map(|new| new.segment.bytes()).sum();
-            let share = made_bytes as f64 / STORE_SEGMENT_BYTES as f64;
-            assert!(share < 0.25, "{share} with batches of {batch_bytes} bytes");
-            before = view;
-        }
-    }
 }
 
 #[test]
