@@ -298,6 +298,7 @@ fn section(raw: &Value) -> String {
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("steady") => STEADY.to_owned() + &servers_table(raw),
         Some("many-clients") => super::many_clients::METHOD.to_owned() + &servers_table(raw),
+        Some("store") => super::store::METHOD.to_owned() + &servers_table(raw),
         Some("overload") => super::overload::METHOD.to_owned() + &servers_table(raw),
         Some("fan-out") => super::fan_out::METHOD.to_owned() + &servers_table(raw),
         Some("aged") => super::aged::METHOD.to_owned() + &servers_table(raw),

@@ -15,6 +15,12 @@ use super::watched::{
 use crate::Failure;
 use crate::repo::Repo;
 
+pub(super) const METHOD: &str = "\
+A million keys with values of 300 bytes. Snapshots are saved one after the other on the server's disk, each under a new name.
+The faster server takes more puts beside the compaction, so both are compacted once more before their space is compared.
+
+";
+
 /// The first key. A start is complete when it can be read.
 pub(super) const FIRST_KEY: &str = "/registry/pods/000000000";
 /// The memory in the scenario with little of it: half of what etcd itself uses for a million keys.
@@ -242,8 +248,14 @@ fn snapshot(
     bench: &Bench,
     space: &Space,
 ) -> Result<Measured, Failure> {
-    let file = repo.path("target/compare/snapshot.db");
-    let save = format!("snapshot save {}", file.display());
+    let mut files = Vec::new();
+    // To replace a file would free its blocks, and the wait for that is the disk's, whatever the server.
+    let mut save = || {
+        let file = repo.path(&format!("target/compare/snapshot-{}.db", files.len()));
+        let saved = bench.client(server, &format!("snapshot save {}", file.display()));
+        files.push(file);
+        saved
+    };
     forget_files()?;
     let memory = Memory::watch(server.process_id());
     let time = if bench.quick { "1s" } else { "5s" };
@@ -253,14 +265,16 @@ fn snapshot(
     );
     let puts = bench.start(server, &puts)?;
     let begin = Instant::now();
-    bench.client(server, &save)?;
+    save()?;
     let snapshot_s = begin.elapsed().as_secs_f64();
     let (_, growth_mib) = memory.peak_and_growth_mib();
     while begin.elapsed() < Duration::from_secs(if bench.quick { 1 } else { 5 }) {
-        bench.client(server, &save)?;
+        save()?;
     }
     let mut report = puts.report()?;
-    let _ = std::fs::remove_file(&file);
+    for file in files {
+        let _ = std::fs::remove_file(file);
+    }
     report["findings"] = json!({ "snapshot_s": snapshot_s, "memory_growth_mib": growth_mib });
     Ok(Measured {
         scenario: "puts, 1,000/s, beside snapshots",
@@ -314,16 +328,17 @@ fn mixed(server: &Server, bench: &Bench, space: &Space) -> Result<[Value; 3], Fa
     Ok([puts.report()?, gets.report()?, ranges.report()?])
 }
 
-/// Measures the disk space of the data a minute later, without the WAL. etcd is defragmented
-/// before, which Tenet does not need.
+/// Measures the disk space of the data a minute after another compaction, without the WAL. etcd is
+/// defragmented before, which Tenet does not need.
 fn room(server: &Server, bench: &Bench) -> Result<Measured, Failure> {
-    thread::sleep(Duration::from_secs(if bench.quick { 5 } else { 50 }));
+    compact(server, bench)?;
+    thread::sleep(Duration::from_secs(if bench.quick { 5 } else { 60 }));
     if server.kind == Kind::Etcd {
         bench.client(server, "defrag")?;
     }
     let bytes = disk_bytes(&server.data(), "wal");
     Ok(found(
-        "the store a minute after the compaction (etcd: after a defragmentation)",
+        "the store a minute after a compaction (etcd: after a defragmentation)",
         json!({ "disk_mib": mib(bytes) }),
     ))
 }
