@@ -454,6 +454,10 @@ pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub const STORE_SYNC_STEP_BYTES: u64 = 1024 * 1024;
 /// They are not fewer while the WAL writes more than this.
 pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
+/// Time after which a thread in the background leaves its core, at the end of a step,
+pub const BACKGROUND_TURN_US: u64 = 150;
+/// and for how long. The system adds some tens of microseconds.
+pub const BACKGROUND_PAUSE_US: u64 = 10;
 /// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
 pub const WAL_SYNC_SLOW_MS: u64 = 10;
 /// They then rest so many times as long as their last step took,

@@ -2,7 +2,7 @@
 //!
 //! It checks the free disk space at least every second, also between two steps of a job.
 
-use crate::background::lower_priority;
+use crate::background::{Turn, lower_priority};
 use crate::disk::RealDisk;
 use crate::fatal;
 use crate::metrics::Metrics;
@@ -73,7 +73,7 @@ impl StoreThread<'_> {
     /// Runs a job to its end. A rewrite is abandoned without a result when the member stops.
     fn run(&mut self, job: StoreJob) -> Option<JobResult> {
         let is_rewrite = job.is_rewrite();
-        let begin = Instant::now();
+        let (begin, mut turn) = (Instant::now(), Turn::begin());
         let started = self.keeper.start(job, &mut self.disk);
         let mut result = self.or_exit(started);
         loop {
@@ -84,19 +84,21 @@ impl StoreThread<'_> {
             }
             let lag = &self.mailboxes.store_lag;
             lag.set_moved_bytes(self.keeper.moved_bytes(), is_rewrite);
-            if is_rewrite {
-                self.throttle(begin, step);
-                if self.mailboxes.is_stopping() {
-                    return None;
-                }
+            let wanted = match is_rewrite {
+                true => self.throttle(begin, step),
+                false => Duration::ZERO,
+            };
+            turn.rest(wanted, |most| lag.rest(most, self.progress.flush_bytes()));
+            if is_rewrite && self.mailboxes.is_stopping() {
+                return None;
             }
             self.check_space();
         }
     }
 
-    /// Sleeps while a rewrite that began at `begin` is ahead of its permitted rate, or while the log
-    /// needs the disk after a step that began at `step`.
-    fn throttle(&self, begin: Instant, step: Instant) {
+    /// How long a rewrite that began at `begin` rests after a step that began at `step`: while it is ahead
+    /// of its permitted rate, or while the log needs the disk.
+    fn throttle(&self, begin: Instant, step: Instant) -> Duration {
         let rate = self.progress.rewrite_bytes_per_second().max(1);
         let due_ms = self.keeper.rewritten_bytes().saturating_mul(1_000) / rate;
         let ahead = Duration::from_millis(due_ms).saturating_sub(begin.elapsed());
@@ -106,9 +108,7 @@ impl StoreThread<'_> {
             false => self.metrics.disk.pressure.rest(step, Instant::now()),
         };
         // Bounded, since the rate may change and other jobs wait for this thread.
-        let most = ahead.min(THROTTLE_MAX).max(rest);
-        let lag = &self.mailboxes.store_lag;
-        lag.rest(most, self.progress.flush_bytes());
+        ahead.min(THROTTLE_MAX).max(rest)
     }
 
     fn or_exit(&self, result: Result<Option<JobResult>, KeeperError>) -> Option<JobResult> {
