@@ -79,8 +79,13 @@ pub(crate) const PLAN: &[Plan] = &[
         "one member without I/O: consensus, log writer, applier and keeper as message-driven actors",
     ),
     impure(
+        "linux",
+        &[],
+        "calls of Linux for which neither nix nor rustix has a safe form",
+    ),
+    impure(
         "runtime",
-        &["member"],
+        &["member", "linux"],
         "threads, disk, clocks and reads for a running member",
     ),
     impure(

@@ -44,9 +44,14 @@ impl LogPressure {
         }
     }
 
+    /// Whether a slow sync of the WAL still counts.
+    pub(super) fn is_log_slow(&self, now: Instant) -> bool {
+        self.0.lock().slow.is_some_and(|until| now <= until)
+    }
+
     /// How long background work rests after a step from `began` to `now`.
     pub(crate) fn rest(&self, began: Instant, now: Instant) -> Duration {
-        if self.0.lock().slow.is_none_or(|until| now > until) {
+        if !self.is_log_slow(now) {
             return Duration::ZERO;
         }
         let rest = (now - began) * BACKGROUND_REST_STEPS;
