@@ -454,7 +454,8 @@ pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub const STORE_SYNC_STEP_BYTES: u64 = 1024 * 1024;
 /// They are not fewer while the WAL writes more than this.
 pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
-/// Bytes of such a file that are sent to the disk at a time before their sync, again for each millisecond.
+/// Bytes of a file of the store that are sent to the disk at a time before their sync: so many for each
+/// millisecond that a sync of a small file takes.
 pub const STORE_WRITE_BACK_BYTES: u64 = 256 * 1024;
 /// Time after which a thread in the background leaves its core, at the end of a step,
 pub const BACKGROUND_TURN_US: u64 = 150;

@@ -5,7 +5,8 @@
 //! depends on these syncs.
 //!
 //! To start writing waits for nothing, so that is done in smaller pieces, and also while clients write much.
-//! The log's writes then pass between the pieces, and the sync finds little left to do.
+//! The log's writes then pass between the pieces, and the sync finds little left to do. The caller leaves
+//! that out while the log is slow.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
