@@ -251,7 +251,7 @@ fn snapshot(
     let mut files = Vec::new();
     // To replace a file would free its blocks, and the wait for that is the disk's, whatever the server.
     let mut save = || {
-        let file = repo.path(&format!("target/compare/snapshot-{}.db", files.len()));
+        let file = repo.path(format!("target/compare/snapshot-{}.db", files.len()));
         let saved = bench.client(server, &format!("snapshot save {}", file.display()));
         files.push(file);
         saved
