@@ -73,6 +73,7 @@ impl Counts {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::disk::tests::dir_on_disk;
     use crate::disk::{RealDisk, Roots};
     use rustix::fs::{Advice, fadvise};
     use std::sync::Arc;
@@ -86,8 +87,7 @@ pub(super) mod tests {
     #[test]
     fn a_copy_stays_in_the_page_cache_if_its_source_was_there() {
         const BYTES: usize = 2 << 20;
-        // The usual temporary directory may be in memory.
-        let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+        let dir = dir_on_disk();
         let (data_dir, wal_dir) = (dir.path().to_owned(), None);
         let mut disk = RealDisk::new(Roots { data_dir, wal_dir }, Arc::default(), true);
         let path = |number: u8| FilePath::new(&format!("{number:016x}.segment"));

@@ -232,6 +232,7 @@ fn block_start(offset: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::tests::dir_on_disk;
     use crate::disk::view::OpenFile;
     use tenet_base::Rng as _;
     use tenet_base::disk::FileReader as _;
@@ -285,8 +286,7 @@ mod tests {
 
     #[test]
     fn the_last_block_gets_into_the_cache_and_no_byte_changes() {
-        // The usual temporary directory may be in memory.
-        let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+        let dir = dir_on_disk();
         let (full, reserved) = (dir.path().join("segment"), 3 * DIRECT_BYTES);
         for len in [1, DIRECT_BYTES, DIRECT_BYTES + 100, reserved - 1, reserved] {
             let mut expected = vec![0; reserved];

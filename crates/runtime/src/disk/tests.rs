@@ -6,6 +6,11 @@ use bytes::Bytes;
 use std::time::Duration;
 use tenet_base::limits::{STORE_WRITE_BACK_BYTES, WAL_SEGMENT_BYTES};
 
+/// A temporary directory beside the test's program. The usual one may be in memory.
+pub(super) fn dir_on_disk() -> tempfile::TempDir {
+    tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap()
+}
+
 fn disk(dir: &Path) -> RealDisk {
     let roots = Roots {
         data_dir: dir.to_owned(),
@@ -60,8 +65,7 @@ fn operations_are_done_in_order_and_read_back() {
 
 #[test]
 fn a_file_of_the_store_is_on_its_way_to_the_disk_before_its_sync() {
-    // The usual temporary directory may be in memory.
-    let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+    let dir = dir_on_disk();
     let (mut disk, path) = (disk(dir.path()), FilePath::new("values"));
     disk.steps.measured(Duration::ZERO);
     disk.create(path.clone(), 0).unwrap();
@@ -243,7 +247,7 @@ fn a_segment_is_continued_under_its_own_new_name() {
 
 #[test]
 fn a_segment_that_is_cut_gets_its_last_block_from_memory() {
-    let dir = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
+    let dir = dir_on_disk();
     let (mut disk, path) = (
         disk(dir.path()).for_appends(),
         FilePath::new(WAL_DIR).join("0.wal"),
