@@ -39,17 +39,22 @@ struct Counts {
     fetched_bytes: u64,
 }
 
+/// Reads the counters of this thread's I/O, and returns what finds one by its name.
+pub(super) fn io_counters() -> Option<impl Fn(&str) -> Option<u64>> {
+    let text = std::fs::read_to_string("/proc/thread-self/io").ok()?;
+    Some(move |name: &str| {
+        text.lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")?.parse().ok())
+    })
+}
+
 impl Counts {
     fn of_thread() -> Option<Counts> {
-        let text = std::fs::read_to_string("/proc/thread-self/io").ok()?;
-        let count = |name| {
-            text.lines()
-                .find_map(|line| line.strip_prefix(name)?.parse().ok())
-        };
+        let count = io_counters()?;
         Some(Counts {
-            written_bytes: count("wchar: ")?,
-            read_bytes: count("rchar: ")?,
-            fetched_bytes: count("read_bytes: ")?,
+            written_bytes: count("wchar")?,
+            read_bytes: count("rchar")?,
+            fetched_bytes: count("read_bytes")?,
         })
     }
 

@@ -1,5 +1,6 @@
 //! Tests the operations on real files.
 
+use super::cold_copy::io_counters;
 use super::cold_copy::tests::fetched_bytes;
 use super::*;
 use bytes::Bytes;
@@ -63,27 +64,36 @@ fn operations_are_done_in_order_and_read_back() {
     );
 }
 
-#[test]
-fn a_file_of_the_store_is_on_its_way_to_the_disk_before_its_sync() {
+/// Writes a piece of a file twice. Returns whether it was sent to the disk in between, `None` if that is
+/// not counted here.
+fn is_sent_before_its_sync(pressure: impl FnOnce(&LogPressure)) -> Option<bool> {
     let dir = dir_on_disk();
     let (mut disk, path) = (disk(dir.path()), FilePath::new("values"));
     disk.steps.measured(Duration::ZERO);
+    pressure(&disk.metrics.pressure);
     disk.create(path.clone(), 0).unwrap();
     // A page counts each time that it becomes dirty.
-    let dirty_bytes = || {
-        let text = fs::read_to_string("/proc/thread-self/io").unwrap();
-        let count = text
-            .lines()
-            .find_map(|one| one.strip_prefix("write_bytes: "));
-        count.unwrap().parse::<u64>().unwrap()
-    };
+    let dirty_bytes = || io_counters()?("write_bytes");
     let [first, second] = [(); 2].map(|()| {
         let before = dirty_bytes();
         let data = vec![7; STORE_WRITE_BACK_BYTES as usize];
         disk.write(&path, 0, &data).unwrap();
-        dirty_bytes() - before
+        Some(dirty_bytes()? - before?)
     });
-    assert!(second >= first / 2, "{second} bytes after {first}");
+    Some(second? >= first.filter(|bytes| *bytes > 0)? / 2)
+}
+
+#[test]
+fn a_file_of_the_store_is_on_its_way_to_the_disk_before_its_sync() {
+    assert_ne!(is_sent_before_its_sync(|_| ()), Some(false));
+}
+
+#[test]
+fn a_file_of_the_store_waits_for_its_sync_while_the_log_is_slow() {
+    let hour = Duration::from_secs(3_600);
+    let slow = |pressure: &LogPressure| pressure.synced(Instant::now() + hour, hour);
+    // Another process may sync the file system at any time.
+    assert!((0..5).any(|_| is_sent_before_its_sync(slow) != Some(true)));
 }
 
 #[test]
