@@ -68,12 +68,15 @@ pub(super) fn stalls(
         added.map(|added| drop(keep.send(added)))
     };
     let uncached = contender.with_flags("--preload-bytes=0");
-    let works: [(&str, Work<'_>); 7] = [
+    let works: [(&str, Work<'_>); 8] = [
         ("nothing", &|| idle(SHORT_WINDOWS)),
         ("a compaction, with a checkpoint of the index", &|| {
             compact(&server, bench).and_then(|()| idle(SHORT_WINDOWS))
         }),
         ("rewriting at full speed (`defrag`)", &|| ctl("defrag")),
+        ("ten hashes of all keys", &|| {
+            (0..10).try_for_each(|_| ctl("endpoint hashkv"))
+        }),
         ("a snapshot", &|| {
             ctl(&format!("snapshot save {}", file.display()))
         }),
