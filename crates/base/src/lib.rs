@@ -18,6 +18,7 @@ pub mod ids;
 pub mod incidents;
 pub mod key_head;
 pub mod limits;
+pub mod long_pass;
 pub mod memory_disk;
 pub mod memory_drafts;
 pub mod search;

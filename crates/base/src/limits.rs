@@ -461,6 +461,8 @@ pub const STORE_WRITE_BACK_BYTES: u64 = 256 * 1024;
 pub const BACKGROUND_TURN_US: u64 = 150;
 /// and for how long. The system adds some tens of microseconds.
 pub const BACKGROUND_PAUSE_US: u64 = 10;
+/// Records or entries of the index in one step of a pass over all keys, for a hash or a snapshot.
+pub const PASS_STEP_RECORDS: usize = 1024;
 /// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
 pub const WAL_SYNC_SLOW_MS: u64 = 10;
 /// They then rest so many times as long as their last step took,

@@ -2,8 +2,11 @@
 //! in short [turns](Turn).
 
 use rustix::process::nice;
+use rustix::thread::set_current_timer_slack;
+use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{BACKGROUND_PAUSE_US, BACKGROUND_TURN_US};
+use tenet_base::long_pass::with_pauses;
 use tenet_proto::ApiError;
 use tokio::runtime::Handle;
 
@@ -63,10 +66,23 @@ impl Turn {
     }
 }
 
+/// Runs passes over all keys in turns.
+pub(crate) fn in_turns<T>(work: impl FnOnce() -> T) -> T {
+    // Somebody waits for the result, and Linux would add 50 µs to each pause. An error is harmless.
+    let _ = set_current_timer_slack(NonZeroU64::new(1));
+    let mut turn = Turn::begin();
+    let result = with_pauses(move || turn.rest(Duration::ZERO, std::thread::sleep), work);
+    let _ = set_current_timer_slack(None);
+    result
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use nix::sys::resource::{UsageWho, getrusage};
     use rustix::process::getpriority_process;
+    use rustix::thread::current_timer_slack;
+    use tenet_base::long_pass::end_step;
 
     #[test]
     fn a_turn_ends_with_any_rest_and_otherwise_with_a_pause_once_it_is_over() {
@@ -82,6 +98,25 @@ mod tests {
         assert_eq!(slept_us(never_over, ms), Some(1_000));
         assert_eq!(slept_us(over, Duration::ZERO), Some(pause));
         assert_eq!(slept_us(over, ms), Some(1_000));
+    }
+
+    #[test]
+    fn a_pass_sleeps_between_its_turns_and_leaves_its_thread_as_it_was() {
+        let sleeps = || {
+            let usage = getrusage(UsageWho::RUSAGE_THREAD).unwrap();
+            usage.voluntary_context_switches()
+        };
+        let (before, slack_ns) = (sleeps(), current_timer_slack());
+        in_turns(|| {
+            for _ in 0..200 {
+                let began = Instant::now();
+                while began.elapsed() < Duration::from_micros(BACKGROUND_TURN_US) {}
+                end_step();
+            }
+        });
+        // So short a pause may be over before the thread has left its core.
+        assert!(sleeps() - before >= 10);
+        assert_eq!(current_timer_slack(), slack_ns);
     }
 
     #[test]

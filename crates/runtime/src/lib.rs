@@ -16,6 +16,7 @@ mod fatal;
 mod forward;
 mod from_etcd;
 mod hand_over;
+mod hashes;
 mod held_commits;
 mod late_wake;
 mod leases;

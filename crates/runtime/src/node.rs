@@ -22,7 +22,6 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, Revision, limits};
-use tenet_member::corruption::OwnHash;
 use tenet_member::{
     ApplyInput, AuthInfo, Booted, Frontend, Input, Lessor, Limits, Outcome, Receiver, Tokens,
     WatchCounts, WatchHub, WatchOptions, Write,
@@ -31,9 +30,8 @@ use tenet_mvcc::{DirectorySize, View};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, CompactionRequest, CompactionResponse,
-    DeleteRangeRequest, DeleteRangeResponse, HashKvRequest, HashKvResponse, HashResponse,
-    MemberListRequest, MemberListResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-    ResponseHeader, TxnRequest, TxnResponse,
+    DeleteRangeRequest, DeleteRangeResponse, MemberListRequest, MemberListResponse, PutRequest,
+    PutResponse, RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse,
 };
 use tenet_proto::nested::first_key;
 use tenet_state::{
@@ -459,52 +457,6 @@ impl Node {
     /// Sets why this member does not take part in its cluster yet; `None` if it does.
     pub fn hold_back(&self, reason: Option<String>) {
         *self.0.held_back.lock() = reason;
-    }
-
-    /// The hash of the key-values up to a revision.
-    ///
-    /// # Errors
-    /// A compacted or future revision.
-    pub async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
-        self.hash_with(move |frontend| frontend.hash_kv(&request))
-            .await?
-            .map_err(read_error)
-    }
-
-    /// The hash of the newest revision, to be compared with those of the peers.
-    ///
-    /// # Errors
-    /// If the member stops meanwhile.
-    pub async fn own_hash(&self) -> Result<OwnHash, ApiError> {
-        self.hash_with(Frontend::own_hash).await
-    }
-
-    /// Hashes keys on a thread that may be busy for long.
-    async fn hash_with<T: Send + 'static>(
-        &self,
-        hash: impl FnOnce(&Frontend) -> T + Send + 'static,
-    ) -> Result<T, ApiError> {
-        let (node, begin) = (self.clone(), Instant::now());
-        let hashed = tokio::task::spawn_blocking(move || hash(&node.0.frontend));
-        let hashed = hashed.await.map_err(|_| ApiError::Stopped)?;
-        self.0.metrics.revision_hashes.record(begin.elapsed());
-        Ok(hashed)
-    }
-
-    /// The hash of the whole state.
-    ///
-    /// # Errors
-    /// If the member stops meanwhile.
-    pub async fn hash(&self) -> Result<HashResponse, ApiError> {
-        let Ok(Outcome::Hash(job)) = self.ask_applier(ApplyInput::Hash).await else {
-            return Err(ApiError::Stopped);
-        };
-        let header = Some(self.0.frontend.header());
-        let begin = Instant::now();
-        let hash = tokio::task::spawn_blocking(move || job.run());
-        let hash = hash.await.map_err(|_| ApiError::Stopped)?;
-        self.0.metrics.hashes.record(begin.elapsed());
-        Ok(HashResponse { header, hash })
     }
 
     /// The members of the cluster.

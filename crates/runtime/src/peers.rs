@@ -302,10 +302,10 @@ impl Node {
         let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {
             Form::Entries => {
-                let entries = EntryStream::new(*export);
+                let entries = background::in_turns(|| EntryStream::new(*export));
                 send_all(disk.pressure.paced(entries), &sender, begun);
             }
-            Form::File => match SnapshotFile::plan(*export) {
+            Form::File => match background::in_turns(|| SnapshotFile::plan(*export)) {
                 Ok(file) => send_all(disk.pressure.paced(file), &sender, begun),
                 Err(error) => send_all(std::iter::once(Err(error)), &sender, begun),
             },

@@ -71,7 +71,7 @@ impl Node {
         background::spawn("snapshot", move || {
             let _permit = permit;
             let began = Instant::now();
-            match SnapshotFile::plan(*export) {
+            match background::in_turns(|| SnapshotFile::plan(*export)) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
                     let file = node.metrics().disk.pressure.paced_backup(file);

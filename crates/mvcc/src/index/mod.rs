@@ -64,7 +64,7 @@ pub(crate) use visit::{Leaves, WholeLeaf};
 /// Maximum entries of a leaf. Larger leaves cost more to copy, smaller ones more to find. Unit
 /// tests use small nodes, so that small histories make deep trees; integration tests use the real
 /// size.
-const LEAF_ENTRIES_MAX: usize = if cfg!(test) { 8 } else { 64 };
+pub(crate) const LEAF_ENTRIES_MAX: usize = if cfg!(test) { 8 } else { 64 };
 /// Bytes of keys at which a leaf with several entries is split.
 const LEAF_KEY_BYTES_MAX: usize = if cfg!(test) { 256 } else { 8 * 1024 };
 /// Maximum children of an inner node. Copying a node touches the reference count of each child.

@@ -1,0 +1,64 @@
+//! The hashes that clients and peers ask for.
+//!
+//! Each is a pass over all keys, so it takes [turns](crate::background::Turn) with the other threads. It
+//! keeps their priority, since a peer waits for it no longer than for any request.
+
+use crate::background::in_turns;
+use crate::node::{Node, read_error};
+use std::time::Instant;
+use tenet_member::corruption::OwnHash;
+use tenet_member::{ApplyInput, Frontend, Outcome};
+use tenet_proto::ApiError;
+use tenet_proto::etcdserverpb::{HashKvRequest, HashKvResponse, HashResponse};
+
+impl Node {
+    /// The hash of the key-values up to a revision.
+    ///
+    /// # Errors
+    /// A compacted or future revision.
+    pub async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
+        self.hash_with(move |frontend| frontend.hash_kv(&request))
+            .await?
+            .map_err(read_error)
+    }
+
+    /// The hash of the newest revision, to be compared with those of the peers.
+    ///
+    /// # Errors
+    /// If the member stops meanwhile.
+    pub async fn own_hash(&self) -> Result<OwnHash, ApiError> {
+        self.hash_with(Frontend::own_hash).await
+    }
+
+    /// The hash of the whole state.
+    ///
+    /// # Errors
+    /// If the member stops meanwhile.
+    pub async fn hash(&self) -> Result<HashResponse, ApiError> {
+        let Ok(Outcome::Hash(job)) = self.ask_applier(ApplyInput::Hash).await else {
+            return Err(ApiError::Stopped);
+        };
+        let header = Some(self.header());
+        let begin = Instant::now();
+        let hash = on_other_thread(move || job.run()).await?;
+        self.metrics().hashes.record(begin.elapsed());
+        Ok(HashResponse { header, hash })
+    }
+
+    async fn hash_with<T: Send + 'static>(
+        &self,
+        hash: impl FnOnce(&Frontend) -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let (node, begin) = (self.clone(), Instant::now());
+        let hashed = on_other_thread(move || hash(node.frontend())).await?;
+        self.metrics().revision_hashes.record(begin.elapsed());
+        Ok(hashed)
+    }
+}
+
+async fn on_other_thread<T: Send + 'static>(
+    hash: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ApiError> {
+    let hashed = tokio::task::spawn_blocking(|| in_turns(hash));
+    hashed.await.map_err(|_| ApiError::Stopped)
+}
