@@ -17,7 +17,8 @@
 //!    them has [`must_sync`](Append::must_sync)) and the [`LogStore`] can read its entries, send
 //!    its [`responses`](Append::responses) and pass its receipt to
 //!    [`append_done`](Raft::append_done). Not before: if a crash undoes an acknowledgement or a
-//!    vote, acknowledged data can be lost. After a failed write or sync: never.
+//!    vote, acknowledged data can be lost. After a failed write or sync: never. With a
+//!    [`MemoryLog`], [`append_done_and_store`](Raft::append_done_and_store) stores the entries too.
 //! 4. **Snapshots.** An append with a snapshot is done when the snapshot has durably replaced both
 //!    the log and the state machine.
 //! 5. **Apply in order.** Apply [`committed`](Output::committed) entries in order, after the

@@ -9,10 +9,10 @@ use tenet_base::{Index, MemberId, Term};
 use tenet_proto::raftpb::{Entry, HardState, Message, MessageType, Snapshot};
 
 use crate::bugs::KnownBug;
-use crate::log::EntryId;
+use crate::log::{EntryId, Keep};
 use crate::marks::{Mark, mark};
 use crate::raft::{Raft, Role};
-use crate::store::LogStore;
+use crate::store::{LogStore, MemoryLog};
 
 /// The leader and this member's role; lost when it stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +215,10 @@ impl<S: LogStore> Raft<S> {
     /// # Panics
     /// If appends are reported out of order, or before the store can read their entries.
     pub fn append_done(&mut self, done: AppendDone) {
+        self.append_done_with(done, |_, _| ());
+    }
+
+    fn append_done_with(&mut self, mut done: AppendDone, keep: Keep<S>) {
         assert!(
             done.sequence == self.next_done,
             "append {} is reported as done while append {} is not",
@@ -227,17 +231,27 @@ impl<S: LogStore> Raft<S> {
         for message in done.own {
             self.step_own(message);
         }
-        self.stable(&done.stable);
+        // A later snapshot has replaced these entries, and the store does not reach that far yet.
+        let awaited = self.log.unstable.snapshot().map(Snapshot::index);
+        if awaited.is_some() && awaited != done.stable.snapshot.as_ref().map(Snapshot::index) {
+            done.stable.last = None;
+        }
+        self.stable_with(&done.stable, keep);
     }
 
+    /// For a store that has the entries already.
     pub(crate) fn stable(&mut self, stable: &Stable) {
+        self.stable_with(stable, |_, _| ());
+    }
+
+    fn stable_with(&mut self, stable: &Stable, keep: Keep<S>) {
         let aba = self.config.has_bug(KnownBug::AppendAba);
         if let Some(last) = stable.last {
             if stable.term == self.term() {
-                self.log.stable_through(last);
+                self.log.stable_through(last, keep);
             } else if aba {
                 let term = self.log.term(last.index).unwrap_or_default();
-                self.log.stable_through(EntryId { term, ..last });
+                self.log.stable_through(EntryId { term, ..last }, keep);
             } else {
                 mark(Mark::OldReport);
             }
@@ -261,5 +275,16 @@ impl<S: LogStore> Raft<S> {
         if self.role() == Role::Leader {
             self.send_what_is_due();
         }
+    }
+}
+
+impl Raft<MemoryLog> {
+    /// Like [`Raft::append_done`], for a driver that has put only the snapshot and the hard state into the
+    /// store. The core moves its own entries there once they are stable, which saves a copy of each.
+    ///
+    /// # Panics
+    /// If appends are reported out of order.
+    pub fn append_done_and_store(&mut self, done: AppendDone) {
+        self.append_done_with(done, |store, entries| store.extend(entries));
     }
 }

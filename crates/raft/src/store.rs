@@ -110,7 +110,13 @@ impl MemoryLog {
     /// # Panics
     /// If there would be a gap.
     pub fn append(&mut self, entries: Vec<Entry>) {
-        let Some(first) = entries.first().map(Entry::index) else {
+        self.extend(entries.into_iter());
+    }
+
+    /// See [`MemoryLog::append`].
+    pub(crate) fn extend(&mut self, entries: impl ExactSizeIterator<Item = Entry>) {
+        let mut entries = entries.peekable();
+        let Some(first) = entries.peek().map(Entry::index) else {
             return;
         };
         let end = self.last_index().next();

@@ -8,7 +8,7 @@
 use crate::messages::{LogAppend, Notice, Outputs};
 use std::collections::VecDeque;
 use tenet_base::Index;
-use tenet_proto::raftpb::{Entry, HardState, Message, Snapshot};
+use tenet_proto::raftpb::{HardState, Message, Snapshot};
 use tenet_raft::{Append, AppendDone, DiskNews, DiskWatch, MemoryLog, Raft};
 use tenet_wal::Position;
 
@@ -28,7 +28,6 @@ struct Outstanding {
     stage: Stage,
     since_tick: u64,
     snapshot: Option<Snapshot>,
-    entries: Vec<Entry>,
     hard_state: Option<HardState>,
     responses: Vec<Message>,
     done: AppendDone,
@@ -68,7 +67,7 @@ impl Appends {
             let for_writer = LogAppend {
                 position: None,
                 hard_state: raft.hard_state(),
-                entries: entries.clone(),
+                entries,
             };
             match &mut self.held {
                 Some(held) => held.push_back(for_writer),
@@ -83,7 +82,6 @@ impl Appends {
             },
             since_tick: now_tick,
             snapshot,
-            entries,
             hard_state,
             responses,
             done,
@@ -186,10 +184,9 @@ fn finish<W>(append: Outstanding, raft: &mut Raft<MemoryLog>, out: &mut Outputs<
     {
         unreachable!("the log rejects a snapshot that the core has accepted: {error}")
     }
-    log.append(append.entries);
     if let Some(state) = append.hard_state {
         log.set_hard_state(state);
     }
-    raft.append_done(append.done);
+    raft.append_done_and_store(append.done);
     out.messages.extend(append.responses);
 }

@@ -8,6 +8,7 @@
 mod unstable;
 
 use std::collections::VecDeque;
+use std::collections::vec_deque::Drain;
 
 use tenet_base::{Index, Term};
 use tenet_proto::raftpb::{Entry, EntryType, Snapshot};
@@ -24,6 +25,9 @@ pub(crate) struct EntryId {
     pub(crate) term: Term,
     pub(crate) index: Index,
 }
+
+/// Takes the entries that have become stable, which the store must be able to read afterwards.
+pub(crate) type Keep<S> = fn(&mut S, Drain<'_, Entry>);
 
 /// A batch of committed entries that the state machine is applying.
 #[derive(Debug)]
@@ -207,9 +211,11 @@ impl<S: LogStore> Log<S> {
         true
     }
 
-    pub(crate) fn stable_through(&mut self, id: EntryId) {
+    pub(crate) fn stable_through(&mut self, id: EntryId, keep: Keep<S>) {
         if id.index >= self.unstable.offset() {
-            self.unstable.stable_through(id);
+            if let Some(entries) = self.unstable.stable_through(id) {
+                keep(&mut self.store, entries);
+            }
             let (stored, offset) = (self.store.last_index(), self.unstable.offset());
             assert!(
                 stored.next() >= offset,

@@ -4,6 +4,7 @@
 //! snapshot covers everything before `offset`. This module must not know the commit index.
 
 use std::collections::VecDeque;
+use std::collections::vec_deque::Drain;
 
 use tenet_base::{Index, Term};
 use tenet_proto::raftpb::{Entry, Snapshot};
@@ -117,16 +118,16 @@ impl Unstable {
         (entries, snapshot)
     }
 
-    /// Notes that the store holds everything up to `id`. Does nothing if that entry is not here: it
-    /// was replaced or reported before.
-    pub(crate) fn stable_through(&mut self, id: EntryId) {
+    /// Notes that everything up to `id` is durable, and gives it up. Does nothing if that entry is not
+    /// here: it was replaced or reported before.
+    pub(crate) fn stable_through(&mut self, id: EntryId) -> Option<Drain<'_, Entry>> {
         if id.index < self.offset || self.term(id.index) != Some(id.term) {
-            return;
+            return None;
         }
         let count = (id.index.get() + 1 - self.offset.get()) as usize;
-        self.entries.drain(..count);
         self.offset = id.index.next();
         self.taken = self.taken.max(self.offset);
+        Some(self.entries.drain(..count))
     }
 
     /// Notes that the store holds the snapshot.

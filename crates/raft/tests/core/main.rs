@@ -13,5 +13,6 @@ mod quorum;
 mod scripts;
 mod short_reads;
 mod slow_disks;
+mod storing;
 mod transcripts;
 mod twins;
