@@ -95,6 +95,12 @@ impl<S: LogStore> Raft<S> {
         self.on_proposal(self.id(), vec![entry])
     }
 
+    /// Whether this member leads and is not handing that over, so that no proposal has to wait for a leader.
+    #[must_use]
+    pub fn is_settled_leader(&self) -> bool {
+        self.role() == Role::Leader && self.transferee.is_zero()
+    }
+
     /// Whether this leader's log has, or may have, a configuration change that is not applied yet.
     /// Until then it accepts no other.
     #[must_use]

@@ -264,11 +264,15 @@ impl<W: Waiter> Consensus<W> {
     /// is no leader or a transfer is under way: the core would drop them, and their clients would
     /// time out.
     fn on_message(&mut self, message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
-        let (from, proposed) = (MemberId(message.from), proposed_in(&message));
-        if !proposed.is_empty() && self.is_overfull() {
+        if proposed_in(&message).next().is_some() && self.is_overfull() {
             return;
         }
-        let term = message.term;
+        // A later term in the message makes a leader step down before it looks at the entries.
+        let (from, term) = (MemberId(message.from), message.term);
+        let proposed = match self.raft.is_settled_leader() && term <= self.raft.term().get() {
+            true => Vec::new(),
+            false => proposed_in(&message).cloned().collect(),
+        };
         match self.raft.step(message) {
             Ok(()) if from == self.raft.leader() && term == self.raft.term().get() => {
                 self.heard_leader(out);
@@ -575,13 +579,11 @@ impl<W: Waiter> Consensus<W> {
 
 /// The writes in a forwarded proposal. Configuration changes are left out: the client has to retry
 /// them.
-fn proposed_in(message: &Message) -> Vec<Bytes> {
-    if message.msg_type != MessageType::Prop as i32 {
-        return Vec::new();
-    }
-    let entries = message.entries.iter();
+fn proposed_in(message: &Message) -> impl Iterator<Item = &Bytes> {
+    let is_proposal = message.msg_type == MessageType::Prop as i32;
+    let entries = message.entries.iter().take_while(move |_| is_proposal);
     let writes = entries.filter(|entry| entry.entry_type == EntryType::Normal as i32);
-    writes.map(|entry| entry.data.clone()).collect()
+    writes.map(|entry| &entry.data)
 }
 
 fn is_snapshot(message: &Message) -> bool {
