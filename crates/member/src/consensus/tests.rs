@@ -2,7 +2,8 @@
 
 use super::*;
 use tenet_base::Term;
-use tenet_proto::raftpb::HardState;
+use tenet_proto::raftpb::{ConfChange, HardState};
+use tenet_raft::confchange::as_v2;
 
 const WINDOW: u64 = 10;
 const REQUEST_TICKS: u64 = 70;
@@ -390,6 +391,42 @@ fn a_leader_drops_forwarded_writes_while_its_applier_is_far_behind() {
     assert!(!is_logged(&mut leader));
     handle(&mut leader, Input::Applied(Index(5)));
     assert!(is_logged(&mut leader));
+}
+
+#[test]
+fn writes_that_are_forwarded_during_a_transfer_go_to_the_next_leader() {
+    let mut leader = actor(LEADER);
+    handle(&mut leader, Input::Tick);
+    let promotion = ConfChange {
+        node_id: LEARNER.get(),
+        ..ConfChange::default()
+    };
+    handle(&mut leader, Input::ConfChanged(as_v2(&promotion)));
+    let (to, waiter) = (Some(LEARNER), Nobody);
+    handle(&mut leader, Input::TransferLeader { to, waiter });
+    let write = vec![Entry {
+        data: "write".into(),
+        ..Entry::default()
+    }];
+    let from_successor = |kind: MessageType, term, entries| {
+        Input::Peer(Box::new(Message {
+            msg_type: kind.into(),
+            from: LEARNER.get(),
+            to: LEADER.get(),
+            term,
+            entries,
+            ..Message::default()
+        }))
+    };
+    handle(
+        &mut leader,
+        from_successor(MessageType::Prop, 0, write.clone()),
+    );
+    let out = handle(
+        &mut leader,
+        from_successor(MessageType::Heartbeat, 9, Vec::new()),
+    );
+    assert!(out.messages.iter().any(|sent| sent.entries == write));
 }
 
 /// Such as the revoke of a lease, which another leader may have renewed meanwhile.
