@@ -20,6 +20,34 @@ struct Addition<'a> {
     entry: Entry,
 }
 
+/// Sorts additions, which come oldest first, by key and then newest first.
+///
+/// Each is placed by a count of those before it, which needs no branch. Only new keys between the same two old
+/// ones are compared.
+#[inline]
+fn in_leaf_order<'a, 'k>(added: &'a List<Addition<'k>>) -> List<&'a Addition<'k>> {
+    const AGES: usize = (WRITES_MAX + 1).next_power_of_two();
+    const _: () = assert!(2 * AGES * (LEAF_ENTRIES_MAX + 1) <= i16::MAX as usize);
+    let mut ranks = [i16::MAX; AGES];
+    for (at, (one, rank)) in added.iter().zip(&mut ranks).enumerate() {
+        // New keys usually ascend.
+        let among_equal = one.place.new.map_or(2 * AGES - 1 - at, |_| at);
+        *rank = (2 * AGES * one.place.number + among_equal) as i16;
+    }
+    let mut sorted = List::from_iter(added);
+    for (one, rank) in added.iter().zip(ranks) {
+        let before: u16 = ranks.iter().map(|other| u16::from(*other < rank)).sum();
+        sorted[usize::from(before)] = one;
+    }
+    let share_gap = |one: &&Addition<'_>, next: &&Addition<'_>| {
+        next.place.new.is_some() && one.place.number == next.place.number
+    };
+    for new_keys in sorted.chunk_by_mut(share_gap) {
+        new_keys.sort_unstable_by_key(|one| (&one.place, Reverse(one.entry.rev())));
+    }
+    sorted
+}
+
 impl Leaf {
     /// The leaf with its recent writes up to revision `newest` among its entries.
     #[inline]
@@ -66,8 +94,7 @@ impl Leaf {
         added.extend(self.additions(newest, &mut suffixes));
         added.extend(last);
         let base = added.last().map_or(0, |last| last.entry.main);
-        let mut added = List::from_iter(&added);
-        added.sort_unstable_by_key(|one| (&one.place, Reverse(one.entry.rev())));
+        let added = in_leaf_order(&added);
         let by_key = added.chunk_by(|one, next| one.place == next.place);
         let places = by_key.clone().map(|of_key| of_key[0].place);
         let new_keys = places.filter_map(|place| Some((place.number, place.new?)));
