@@ -130,6 +130,11 @@ fn last_bytes(prefix: &[u8]) -> u64 {
     head(&prefix[prefix.len().saturating_sub(HEAD_BYTES)..])
 }
 
+#[inline]
+fn offset(bytes: usize) -> u32 {
+    u32::try_from(bytes).expect("separators fit in 4 GB")
+}
+
 impl Seps {
     pub(super) fn len(&self) -> usize {
         self.items.len()
@@ -158,8 +163,7 @@ impl Seps {
             heads[at] = Head::new(sep.key, common, sep.rev);
             second_heads[at] = Head::second(sep.key, common, sep.rev);
             bytes.extend_from_slice(sep.key);
-            let end = u32::try_from(bytes.len()).expect("separators fit in 4 GB");
-            items.push((end, sep.rev));
+            items.push((offset(bytes.len()), sep.rev));
         }
         Seps {
             heads,
@@ -169,6 +173,28 @@ impl Seps {
             items: items.into(),
             common,
         }
+    }
+
+    /// Adds one as number `at`. The others keep their heads if it has their common prefix.
+    fn insert(&mut self, at: usize, sep: SepRef<'_>) {
+        let (len, common) = (self.len(), self.common);
+        if len == 0 || !sep.key.starts_with(&self.bytes[..common]) {
+            let old = |at| self.get(at).expect("in range");
+            *self = Seps::build((0..at).map(old).chain([sep]).chain((at..len).map(old)));
+            return;
+        }
+        self.heads.copy_within(at..len, at + 1);
+        self.heads[at] = Head::new(sep.key, common, sep.rev);
+        self.second_heads.copy_within(at..len, at + 1);
+        self.second_heads[at] = Head::second(sep.key, common, sep.rev);
+        let (before, after) = self.items.split_at(at);
+        let start = before.last().map_or(0, |(end, _)| *end);
+        let (front, back) = self.bytes.split_at(start as usize);
+        self.bytes = [front, sep.key, back].concat().into();
+        let moved = |&(end, rev): &(u32, Rev)| (offset(end as usize + sep.key.len()), rev);
+        let own = [moved(&(start, sep.rev))];
+        let items = before.iter().copied().chain(own);
+        self.items = items.chain(after.iter().map(moved)).collect();
     }
 
     /// Nearly always the rank of the head of `key`. A key that has the end of the common prefix is taken
@@ -290,10 +316,7 @@ impl Inner {
 
     /// Inserts a child after child `at`.
     pub(super) fn insert(&mut self, at: usize, sep: &Sep, child: Child) {
-        let before = (0..at).filter_map(|at| self.seps.get(at));
-        let after = (at..self.seps.len()).filter_map(|at| self.seps.get(at));
-        let all = before.chain(std::iter::once(sep.as_ref())).chain(after);
-        self.seps = Seps::build(all);
+        self.seps.insert(at, sep.as_ref());
         self.children.insert(at + 1, child);
     }
 
@@ -379,6 +402,13 @@ mod tests {
             let mut all = Vec::from_iter((0..INNER_CHILDREN_MAX + 4).map(|_| position()));
             all.sort_by_key(|sep| (sep.key.clone(), Reverse(sep.rev)));
             let seps = Seps::build(all[2..][..count].iter().map(Sep::as_ref));
+            for (at, last) in seps.iter().enumerate() {
+                let mut others = Vec::from_iter(seps.iter());
+                others.remove(at);
+                let mut grown = Seps::build(others.into_iter());
+                grown.insert(at, last);
+                assert_eq!(format!("{grown:?}"), format!("{seps:?}"));
+            }
             for Sep { key, rev } in all.iter().cloned().chain((0..12).map(|_| position())) {
                 let before = seps.iter().filter(|sep| sep.is_at_or_before(&key, rev));
                 assert_eq!(
