@@ -37,12 +37,7 @@ pub struct Event {
 
 impl Event {
     fn of(found: Record) -> Event {
-        let Some(parts) = record::parse(&found.data) else {
-            panic!(
-                "record {} is not a key-value: the memory of this process is damaged",
-                found.rev
-            );
-        };
+        let parts = record::parse(&found.data).unwrap_or_else(|| malformed(found.rev));
         Event {
             revision: Revision(found.rev.main),
             sub: found.rev.sub,
@@ -52,6 +47,40 @@ impl Event {
             record: found.data,
         }
     }
+
+    /// What decides who wants it.
+    #[inline]
+    #[must_use]
+    pub fn head(&self) -> EventHead<'_> {
+        EventHead {
+            revision: self.revision,
+            sub: self.sub,
+            is_delete: self.is_delete,
+            key: &self.key,
+            record_bytes: self.record.len(),
+        }
+    }
+}
+
+/// The part of an [`Event`] that decides who wants it. It changes no reference count, for which the threads that
+/// send the events would compete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EventHead<'a> {
+    /// The revision of its transaction.
+    pub revision: Revision,
+    /// Its number in the transaction, from zero.
+    pub sub: u32,
+    /// Whether the key was deleted.
+    pub is_delete: bool,
+    /// The key.
+    pub key: &'a [u8],
+    /// The length of its record.
+    pub record_bytes: usize,
+}
+
+#[cold]
+fn malformed(rev: Rev) -> ! {
+    panic!("record {rev} is not a key-value: the memory of this process is damaged")
 }
 
 /// The records of the changes of some keys, oldest first.
@@ -67,6 +96,24 @@ impl View {
     ) -> impl Iterator<Item = Result<Event, ReadError>> + '_ {
         let records = self.store.scan_with(Rev::new(from.0, 0), mode);
         records.map(|found| found.map(Event::of))
+    }
+
+    /// The heads of all changes from revision `from` on, oldest first; `None` for each that was flushed to a file.
+    ///
+    /// # Panics
+    /// If a record in memory is damaged.
+    #[inline]
+    pub fn event_heads(&self, from: Revision) -> impl Iterator<Item = Option<EventHead<'_>>> {
+        self.store.scan_infos(Rev::new(from.0, 0)).map(|info| {
+            let key = record::key(self.store.in_memory(info.place)?);
+            Some(EventHead {
+                revision: Revision(info.rev.main),
+                sub: info.rev.sub,
+                is_delete: info.tombstone,
+                key: key.unwrap_or_else(|| malformed(info.rev)),
+                record_bytes: info.len,
+            })
+        })
     }
 
     /// The changes numbered `first` to `last` of the transaction at `revision`.

@@ -32,7 +32,7 @@ mod usage;
 mod view;
 mod walk;
 
-pub use events::{Event, History};
+pub use events::{Event, EventHead, History};
 pub use export::{Export, ExportPosition};
 pub use hash::NewestHash;
 pub use import::{Import, ImportError, Imported};

@@ -238,6 +238,15 @@ impl Segment {
         }
     }
 
+    /// Borrows the bytes of record `at`. `None` if they are in a file.
+    #[inline]
+    pub(crate) fn data_in_memory(&self, at: usize) -> Option<&[u8]> {
+        match &self.data {
+            Data::Memory(bytes) => Some(&bytes[self.directory.span(at)]),
+            Data::File(_) => None,
+        }
+    }
+
     /// Like [`Segment::data`], from a copy if there is one. `segment` is its number in the view.
     pub(crate) fn data_or_copy(
         &self,

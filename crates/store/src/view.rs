@@ -72,6 +72,7 @@ impl View {
         Some(base + at?)
     }
 
+    #[inline]
     pub(crate) fn segment(&self, number: usize) -> Option<&Arc<Segment>> {
         let placed = match number.checked_sub(self.sealed.len()) {
             None => self.sealed.get(number),
@@ -101,6 +102,14 @@ impl View {
         };
         let segment = self.segment(number).expect("just found");
         segment.data_or_copy(number, at, mode, &self.hot).map(Some)
+    }
+
+    /// Borrows the bytes of a record of this view. `None` if they are in a file.
+    #[inline]
+    #[must_use]
+    pub fn in_memory(&self, place: Place) -> Option<&[u8]> {
+        let segment = self.segment(place.segment as usize)?;
+        segment.data_in_memory(place.slot as usize)
     }
 
     /// The metadata of the record at `rev`, without reading it.

@@ -17,12 +17,9 @@ use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::world::SplitMix64;
 use tenet_base::{Revision, Rng as _, limits};
-use tenet_mvcc::{Event, Interest, InterestIndex, View};
+use tenet_mvcc::{Event, EventHead, Interest, InterestIndex, View};
 use tenet_state::StateViews;
 use tenet_store::ReadMode;
-
-/// How far ahead the watchers of a change are prefetched.
-const PREFETCH_WATCHERS: usize = 8;
 
 /// The options of watches.
 #[derive(Clone, Copy, Debug)]
@@ -188,10 +185,8 @@ pub(super) struct Watcher {
     pub(super) lagging: bool,
     /// Nothing was routed to it since the last progress notification.
     pub(super) quiet: bool,
-    /// What it wants of the revision or run that is being routed.
-    part: Option<Changes>,
-    /// The size of those records.
-    part_bytes: usize,
+    /// What it wants of the transaction that is being routed.
+    part: Option<Part>,
     tail: Option<Tail>,
 }
 
@@ -209,7 +204,6 @@ impl Watcher {
             lagging: false,
             quiet: true,
             part: None,
-            part_bytes: 0,
             tail: None,
         }
     }
@@ -220,22 +214,17 @@ impl Watcher {
     }
 
     /// Whether it wants a change like `event` at a revision.
-    fn wants(&self, event: &Event, revision: i64) -> bool {
+    fn wants(&self, event: EventHead<'_>, revision: i64) -> bool {
         !self.lagging && revision >= self.min_revision && self.filter.passes(event)
     }
+}
 
-    /// Takes what a touched watcher wants, for its inbox.
-    fn take_part<'a>(&'a mut self, source: &'a Arc<Source>, routed_before: i64) -> Routed<'a> {
-        self.quiet = false;
-        Routed {
-            watch: self.watch,
-            changes: self.part.take().expect("touched"),
-            source,
-            bytes: std::mem::take(&mut self.part_bytes),
-            tail: &mut self.tail,
-            routed_before,
-        }
-    }
+/// Changes that a watcher wants.
+#[derive(Clone, Copy, Debug)]
+struct Part {
+    changes: Changes,
+    /// The size of their records.
+    bytes: usize,
 }
 
 /// The parameters of a watch, except for its start revision.
@@ -250,7 +239,7 @@ pub(super) struct WatchSpec {
 
 impl WatchSpec {
     pub(super) fn wants(&self, event: &Event) -> bool {
-        self.interest.covers(&event.key) && self.filter.passes(event)
+        self.interest.covers(&event.key) && self.filter.passes(event.head())
     }
 
     /// Whether both get the same events, with the same content.
@@ -269,7 +258,7 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn passes(self, event: &Event) -> bool {
+    pub(super) fn passes(self, event: EventHead<'_>) -> bool {
         !(if event.is_delete {
             self.no_delete
         } else {
@@ -432,7 +421,7 @@ impl Hub {
                 revision = event.revision.0;
             }
             if self.watchers.get(slot).interest.covers(&event.key) {
-                touch(&mut self.watchers, &mut self.touched, slot, event);
+                touch(&mut self.watchers, &mut self.touched, slot, event.head());
             }
         }
         self.flush(source, &mut wakes);
@@ -456,10 +445,10 @@ impl Hub {
     ) {
         let source = &self.source.advance(view, self.routed + 1);
         let mut events = view
-            .events(Revision(self.routed + 1), ReadMode::Blocking)
+            .event_heads(Revision(self.routed + 1))
             .map(|event| event.expect("the newest changes are in memory"))
             .peekable();
-        let mut run: Option<Run> = None;
+        let mut run: Option<Run<'_>> = None;
         // The watchers of each interest in the change, and in the one before.
         let (mut groups, mut before) = (Vec::new(), Vec::new());
         while let Some(event) = events.next() {
@@ -469,7 +458,7 @@ impl Hub {
             if event.sub > 0 || !is_last {
                 self.route_run(run.take(), &groups, source, wakes);
                 let (watchers, touched) = (&mut self.watchers, &mut self.touched);
-                index.each(&event.key, |slot| touch(watchers, touched, slot, &event));
+                index.each(event.key, |slot| touch(watchers, touched, slot, event));
                 if is_last {
                     self.flush(source, wakes);
                 }
@@ -477,13 +466,13 @@ impl Hub {
             }
             std::mem::swap(&mut groups, &mut before);
             groups.clear();
-            index.each_group(&event.key, |slots| {
+            index.each_group(event.key, |slots| {
                 self.watchers.prefetch(slots[0]);
                 groups.push(slots);
             });
             let first = |slots: &&[u32]| slots[0];
             let is_same = groups.iter().map(first).eq(before.iter().map(first));
-            if !(is_same && run.as_mut().is_some_and(|run| run.extend(&event))) {
+            if !(is_same && run.as_mut().is_some_and(|run| run.extend(event))) {
                 self.route_run(run.take(), &before, source, wakes);
                 run = (!groups.is_empty()).then(|| Run::new(event));
             }
@@ -493,7 +482,7 @@ impl Hub {
 
     fn route_run(
         &mut self,
-        run: Option<Run>,
+        run: Option<Run<'_>>,
         groups: &[&[u32]],
         source: &Arc<Source>,
         wakes: &mut Vec<Waker>,
@@ -502,20 +491,14 @@ impl Hub {
             return;
         };
         for slots in groups {
-            for (at, &slot) in slots.iter().enumerate() {
-                if let Some(&later) = slots.get(at + PREFETCH_WATCHERS) {
-                    self.watchers.prefetch(later);
-                }
-                let watcher = self.watchers.get_mut(slot);
-                if watcher.wants(&event, last) {
-                    let first = event.revision.0.max(watcher.min_revision);
-                    watcher.part = Some(Changes::Run { first, last });
-                    watcher.part_bytes = bytes;
-                    self.touched.push(slot);
-                }
-            }
+            self.deliver(slots, source, wakes, |watcher| {
+                let first = event.revision.0.max(watcher.min_revision);
+                let changes = Changes::Run { first, last };
+                watcher
+                    .wants(event, last)
+                    .then_some(Part { changes, bytes })
+            });
         }
-        self.flush(source, wakes);
     }
 
     fn jump(&mut self, newest: i64, wakes: &mut Vec<Waker>) {
@@ -541,21 +524,45 @@ impl Hub {
         self.routed = newest;
     }
 
-    /// Puts the changes of one revision or run into the inboxes of the touched watchers.
+    /// Puts the changes of one revision into the inboxes of the touched watchers.
     fn flush(&mut self, source: &Arc<Source>, wakes: &mut Vec<Waker>) {
-        let mut touched = self.touched.drain(..).peekable();
-        while let Some(&first) = touched.peek() {
-            let number = self.watchers.get(first).session;
-            let session = self.sessions.get(number);
-            let mut inbox = session.inbox.lock();
-            for _ in 0..limits::WATCH_ROUTED_PER_LOCK_MAX {
-                let has_inbox = |slot: &u32| self.watchers.get(*slot).session == number;
-                let Some(slot) = touched.next_if(has_inbox) else {
-                    break;
-                };
+        let mut touched = std::mem::take(&mut self.touched);
+        self.deliver(&touched, source, wakes, |watcher| watcher.part.take());
+        touched.clear();
+        self.touched = touched;
+    }
+
+    /// Puts the part that each of these watchers wants into its inbox.
+    fn deliver(
+        &mut self,
+        slots: &[u32],
+        source: &Arc<Source>,
+        wakes: &mut Vec<Waker>,
+        part_of: impl Fn(&mut Watcher) -> Option<Part>,
+    ) {
+        for group in slots.chunks(limits::WATCH_ROUTED_PER_LOCK_MAX) {
+            group.iter().for_each(|slot| self.watchers.prefetch(*slot));
+            let mut locked: Option<(u32, _, _)> = None;
+            for &slot in group {
                 let watcher = self.watchers.get_mut(slot);
-                let routed = watcher.take_part(source, self.routed);
-                if !inbox.push_changes(routed, session.watches, self.now_ms, wakes) {
+                let Some(Part { changes, bytes }) = part_of(watcher) else {
+                    continue;
+                };
+                locked.take_if(|(number, ..)| *number != watcher.session);
+                let (_, watches, inbox) = locked.get_or_insert_with(|| {
+                    let session = self.sessions.get(watcher.session);
+                    (watcher.session, session.watches, session.inbox.lock())
+                });
+                let routed = Routed {
+                    watch: watcher.watch,
+                    changes,
+                    source,
+                    bytes,
+                    tail: &mut watcher.tail,
+                    routed_before: self.routed,
+                };
+                watcher.quiet = false;
+                if !inbox.push_changes(routed, *watches, self.now_ms, wakes) {
                     watcher.lagging = true;
                     self.lagging += 1;
                 }
@@ -647,25 +654,25 @@ impl Hub {
 
 /// Successive revisions with one change each, of the same kind and for the same watchers. They are
 /// routed at the cost of one, and sent in one response.
-struct Run {
+struct Run<'a> {
     /// The first change.
-    event: Event,
+    event: EventHead<'a>,
     last: i64,
     bytes: usize,
 }
 
-impl Run {
-    fn new(event: Event) -> Run {
+impl<'a> Run<'a> {
+    fn new(event: EventHead<'a>) -> Self {
         Run {
             last: event.revision.0,
-            bytes: event.record.len(),
+            bytes: event.record_bytes,
             event,
         }
     }
 
     /// Adds the next revision, which has the same watchers. Returns false if it does not fit.
-    fn extend(&mut self, next: &Event) -> bool {
-        let bytes = self.bytes + next.record.len();
+    fn extend(&mut self, next: EventHead<'_>) -> bool {
+        let bytes = self.bytes + next.record_bytes;
         let fits = next.is_delete == self.event.is_delete && bytes <= limits::WATCH_RUN_BYTES_MAX;
         if fits {
             (self.last, self.bytes) = (next.revision.0, bytes);
@@ -675,23 +682,25 @@ impl Run {
 }
 
 /// Adds an event of the revision that is being routed to the part that a watcher wants.
-fn touch(watchers: &mut Slab<Watcher>, touched: &mut Vec<u32>, slot: u32, event: &Event) {
+fn touch(watchers: &mut Slab<Watcher>, touched: &mut Vec<u32>, slot: u32, event: EventHead<'_>) {
     let watcher = watchers.get_mut(slot);
     let revision = event.revision.0;
     if !watcher.wants(event, revision) {
         return;
     }
-    watcher.part_bytes += event.record.len();
-    if let Some(Changes::Part { last, .. }) = &mut watcher.part {
-        *last = event.sub;
-    } else {
+    let part = watcher.part.get_or_insert_with(|| {
+        touched.push(slot);
         let (first, last) = (event.sub, event.sub);
-        watcher.part = Some(Changes::Part {
+        let changes = Changes::Part {
             revision,
             first,
             last,
-        });
-        touched.push(slot);
+        };
+        Part { changes, bytes: 0 }
+    });
+    part.bytes += event.record_bytes;
+    if let Changes::Part { last, .. } = &mut part.changes {
+        *last = event.sub;
     }
 }
 

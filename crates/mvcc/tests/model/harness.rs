@@ -362,6 +362,10 @@ impl Pinned {
         let found: Vec<Event> = read(self.view.events(Revision(from), ReadMode::Blocking));
         assert_eq!(found.len(), wanted.len(), "changes since {from}");
         self.compare_previous(&found);
+        let heads = Vec::from_iter(self.view.event_heads(Revision(from)));
+        let flushed = heads.iter().take_while(|head| head.is_none()).count();
+        let in_memory = found[flushed..].iter().map(|event| Some(event.head()));
+        assert_eq!(heads[flushed..], Vec::from_iter(in_memory));
         for (event, (main, key, kv)) in found.iter().zip(&wanted) {
             assert_eq!((event.revision.0, &event.key[..]), (*main, &key[..]));
             assert_eq!(event.is_delete, kv.is_none());
