@@ -232,6 +232,15 @@ pub const WATCH_STEP_CHANGES: usize = 10_000;
 pub const WATCH_STEP_WATCHERS: usize = 256;
 /// Watchers of a stream that get their changes under one lock of its inbox, for which the stream may wait.
 pub const WATCH_ROUTED_PER_LOCK_MAX: usize = 64;
+/// Places for watchers that are made at once, from which on the applier leaves routing to the router. Fewer cost
+/// it less than to wake that,
+pub const WATCH_COSTLY_PLACES_MIN: u64 = 256;
+/// and for how long after the last time.
+pub const WATCH_ROUTER_TURN_MS: u64 = 1_000;
+/// Revisions that wait for the router. Beyond that the applier routes them,
+pub const WATCH_UNROUTED_REVISIONS_MAX: i64 = 2_048;
+/// or beyond so many views, of which one more is kept after each flush, compaction or change of rights.
+pub const WATCH_UNROUTED_VIEWS_MAX: usize = 8;
 /// Steps of watches that catch up which are kept for other watches of the same keys.
 pub const WATCH_KEPT_STEPS_MAX: usize = 32;
 /// Bytes of the events of such a step. Only a large revision makes one larger, and then it is not kept.

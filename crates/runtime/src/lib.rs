@@ -30,6 +30,7 @@ mod peers;
 mod preload;
 mod reads;
 mod restore;
+mod router;
 mod snapshot;
 mod status;
 mod steps;

@@ -12,6 +12,7 @@ use crate::from_etcd;
 use crate::metrics::Metrics;
 use crate::options::Options;
 use crate::reads::{ColdReads, ReadBudget, Watches};
+use crate::router::run_router;
 use crate::snapshot::SnapshotPermits;
 use crate::store_thread::{StoreThread, run_keeper};
 use crate::threads::{self, LeaseTime, Mail, Mailboxes};
@@ -177,6 +178,8 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         });
     };
     spawn("store", Box::new(keep))?;
+    let (hub, mailbox) = (watches.clone(), Arc::clone(&mailboxes.router));
+    spawn("router", Box::new(move || run_router(&hub, &mailbox)))?;
     Ok(Node(Arc::new(Inner {
         frontend,
         watches,

@@ -14,6 +14,7 @@ use crate::late_wake::LateWake;
 use crate::mailbox::Mailbox;
 use crate::metrics::Metrics;
 use crate::peers::{self, Connected, PeerTransport};
+use crate::router::RouterMailbox;
 use crate::steps;
 use crate::store_lag::StoreLag;
 use crate::waiter::TaskWaiter;
@@ -53,6 +54,7 @@ pub(crate) struct Mailboxes {
     pub(crate) log: Mailbox<Mail<LogInput>>,
     pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
     pub(crate) store: Mailbox<Mail<StoreInput>>,
+    pub(crate) router: Arc<RouterMailbox>,
     pub(crate) store_lag: StoreLag,
     /// The log writer is busy, and its completion will wake the consensus thread.
     syncing: AtomicBool,
@@ -77,6 +79,7 @@ impl Mailboxes {
             log: Mailbox::new(),
             applier: Mailbox::new(),
             store: Mailbox::new(),
+            router: RouterMailbox::new(),
             store_lag: StoreLag::default(),
             syncing: AtomicBool::new(false),
             outlet: Connected::new(),
@@ -146,7 +149,7 @@ impl Mailboxes {
         self.consensus.push(Input::Stop);
     }
 
-    /// Stops the log writer and the applier. The applier stops the keeper, after a last flush.
+    /// Stops the log writer and the applier. The applier stops the router, and the keeper after a last flush.
     fn stop_others(&self) {
         self.log.push(Mail::Stop);
         self.applier.push(Mail::Stop);
@@ -543,6 +546,7 @@ pub(crate) fn run_applier(
         }
         if stop {
             mailboxes.store.push(Mail::Stop);
+            mailboxes.router.stop();
             return;
         }
     }

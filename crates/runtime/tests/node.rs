@@ -4,6 +4,8 @@
 mod long;
 #[path = "node/returned.rs"]
 mod returned;
+#[path = "node/router.rs"]
+mod router;
 #[path = "node/snapshots.rs"]
 mod snapshots;
 

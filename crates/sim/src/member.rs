@@ -7,7 +7,9 @@
 use crate::disk::{SECTOR_BYTES, SimDisk};
 pub use crate::sent_state::SentState;
 use bytes::Bytes;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::task::Wake;
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
 };
@@ -69,6 +71,19 @@ impl Waiter for Client {
     }
 }
 
+/// Whether the router was woken.
+#[derive(Debug, Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// So few that the applier and the router take turns with the few watchers of a simulation.
+const COSTLY_PLACES: u64 = 2;
+
 /// The lowest bit of a token says which actor a submission belongs to.
 pub(crate) const LOG: u64 = 0;
 pub(crate) const STORE: u64 = 1;
@@ -120,6 +135,7 @@ pub struct SimMember {
     to_log: Vec<LogInput>,
     to_applier: Vec<ApplyInput<Client>>,
     to_keeper: Vec<StoreJob>,
+    to_router: Arc<Woken>,
     /// Number of completed flushes and rewrites.
     kept: (u64, u64),
     /// Number of abandoned jobs.
@@ -195,6 +211,8 @@ impl SimMember {
             is_newcomer,
             ..
         } = booted;
+        let to_router = Arc::<Woken>::default();
+        watches.set_router(Arc::clone(&to_router).into(), COSTLY_PLACES);
         SimMember {
             consensus,
             log_writer,
@@ -207,6 +225,7 @@ impl SimMember {
             to_log: Vec::new(),
             to_applier: Vec::new(),
             to_keeper: Vec::new(),
+            to_router,
             kept: (0, 0),
             given_up: 0,
             scrubbed: (0, Vec::new()),
@@ -449,6 +468,7 @@ impl SimMember {
             (!self.to_applier.is_empty() || self.maintenance_left)
                 && self.busy_until_ms <= self.now_ms,
             !self.to_keeper.is_empty(),
+            self.to_router.0.load(Ordering::Relaxed),
             disk.works(),
         ];
         let count = ready.iter().filter(|ready| **ready).count() as u64;
@@ -462,6 +482,7 @@ impl SimMember {
             1 => self.run_log_writer(disk),
             2 => self.run_applier(),
             3 => self.run_keeper(disk),
+            4 => self.run_router(),
             _ => {
                 if let Some(completion) = disk.perform_next() {
                     self.complete(completion, disk);
@@ -487,6 +508,8 @@ impl SimMember {
                 self.run_applier();
             } else if !self.to_keeper.is_empty() {
                 self.run_keeper(disk);
+            } else if self.to_router.0.load(Ordering::Relaxed) {
+                self.run_router();
             } else {
                 return;
             }
@@ -608,6 +631,11 @@ impl SimMember {
         self.to_consensus.extend(out.inputs);
         self.to_keeper.extend(out.job);
         self.maintenance_left = out.work_left;
+    }
+
+    fn run_router(&self) {
+        self.to_router.0.store(false, Ordering::Relaxed);
+        self.watches.route_waiting();
     }
 
     fn run_keeper(&mut self, disk: &mut SimDisk) {

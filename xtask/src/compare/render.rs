@@ -9,7 +9,7 @@ use super::others;
 use super::scenario::GROUPS;
 use super::server::Kind;
 use super::steal::Patience;
-use super::threads::THREADS;
+use super::threads::{ROUTER, THREADS};
 use crate::repo::Repo;
 use crate::{Failure, say};
 
@@ -372,7 +372,10 @@ Deletes draw from the keys that there were at first, so a few in a hundred find 
 ";
 
 fn threads_table(method: &str, more: &[&str], raw: &Value) -> String {
-    let columns = [&["batch"], &THREADS[..], &["ceiling"], more].concat();
+    let mut columns = [&["batch"], &THREADS[..], &["ceiling"], more].concat();
+    let has_routed = |runs: &Runs<'_>| findings(runs, ROUTER).any(|us| us > 0.0);
+    let shows_router = by_scenario(raw).iter().any(|(_, runs)| has_routed(runs));
+    columns.retain(|name| *name != ROUTER || shows_router);
     let (names, rule) = (columns.join(" | "), "---|".repeat(columns.len()));
     let mut text = format!("{method}\n| scenario | {names} |\n|---|{rule}\n");
     for (scenario, mut runs) in by_scenario(raw) {

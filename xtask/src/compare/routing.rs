@@ -1,6 +1,6 @@
 //! Measures what a put costs each thread if many watchers see it.
 //!
-//! The applier routes nothing to a watcher that lags. So puts must not outrun the watchers, or the applier would
+//! Nothing is routed to a watcher that lags. So puts must not outrun the watchers, or routing would
 //! seem cheaper than it is.
 
 use std::thread;
@@ -19,7 +19,7 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 CPU time of each thread in us per put of one key with 1,000 watchers, measured as in [threads](#threads). The watchers share 10 connections.
 The load generator reads the events of about 1,500 puts a second. So while puts wait for their events, batches are small, and large ones need a burst into an idle server. Each round has five bursts.
-The applier routes nothing to watchers that lag. `lagging` is the most of those, read five times a second.
+With so many watchers the router routes, the applier only the first changes after a pause of a second. Nothing is routed to watchers that lag. `lagging` is the most of those, read five times a second.
 ";
 
 const WATCHERS: u32 = 1_000;

@@ -16,7 +16,9 @@ use crate::Failure;
 use crate::repo::Repo;
 
 /// The threads that work alone, by their names, and then all others.
-pub(super) const THREADS: [&str; 5] = ["consensus", "log", "applier", "store", "workers"];
+pub(super) const THREADS: [&str; 6] = ["consensus", "log", "applier", "store", ROUTER, "workers"];
+/// It works only for many watchers.
+pub(super) const ROUTER: &str = "router";
 const WORKERS: usize = THREADS.len() - 1;
 
 const KEYS: [(&str, u64); 3] = [

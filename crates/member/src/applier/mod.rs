@@ -549,8 +549,8 @@ impl<W: Waiter> Applier<W> {
     fn publish(&mut self, out: &mut ApplyOutputs<W>) {
         self.state.publish();
         // Watches come before the waiters: a client may ask for the progress of its watches right
-        // after a write. And before maintenance, which drops revisions that a compaction has
-        // superseded.
+        // after a write. And before maintenance: they get a view with the revisions that a
+        // compaction has superseded.
         let view = self.state.views().load();
         self.check_watches(&view.cluster.auth);
         self.watches.route(view.keys(Authorized::internal()));

@@ -2,168 +2,19 @@
 
 use super::inbox::{Inbox, Item, Routed, Tail, WatchRef};
 use super::places::Changes;
-use super::session::WatchSession;
+use super::shared::WatchCounts;
 use super::source::{LastSource, Source};
-use super::steps::Steps;
-use crate::identity::Identity;
-use crate::progress::Progress;
+use super::unrouted::News;
 use crate::slab::Slab;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::world::SplitMix64;
 use tenet_base::{Revision, Rng as _, limits};
 use tenet_mvcc::{Event, EventHead, Interest, InterestIndex, View};
-use tenet_state::StateViews;
 use tenet_store::ReadMode;
-
-/// The options of watches.
-#[derive(Clone, Copy, Debug)]
-pub struct WatchOptions {
-    /// Responses of this size are split into fragments for clients that accept them.
-    pub response_bytes_max: usize,
-    /// How long a watch is silent before it gets a progress notification
-    /// (`--watch-progress-notify-interval`).
-    pub progress_interval_ms: u64,
-    /// Seed of the random spread of the sessions' intervals.
-    pub seed: u64,
-}
-
-impl Default for WatchOptions {
-    fn default() -> Self {
-        WatchOptions {
-            response_bytes_max: limits::REQUEST_BYTES_MAX + limits::GRPC_OVERHEAD_BYTES,
-            progress_interval_ms: limits::WATCH_PROGRESS_INTERVAL_MS,
-            seed: 0,
-        }
-    }
-}
-
-/// The metrics of watches.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WatchCounts {
-    /// Open sessions.
-    pub sessions: u64,
-    /// Watches.
-    pub watches: u64,
-    /// Watches that read the history to catch up.
-    pub lagging: u64,
-    /// Changes that are queued to be sent.
-    pub waiting: u64,
-    /// Events sent since the start.
-    pub events: u64,
-}
-
-/// The state that all sessions share.
-#[derive(Debug)]
-pub(super) struct Shared {
-    pub(super) identity: Identity,
-    pub(super) progress: Arc<Progress>,
-    pub(super) views: StateViews,
-    pub(super) options: WatchOptions,
-    pub(super) hub: Mutex<Hub>,
-    pub(super) steps: Steps,
-    pub(super) events: AtomicU64,
-    /// The time of the last tick.
-    pub(super) now_ms: AtomicU64,
-}
-
-/// Connects the applier with the sessions. A clone is another handle to the same hub.
-#[derive(Clone, Debug)]
-pub struct WatchHub(pub(super) Arc<Shared>);
-
-impl WatchHub {
-    /// Creates a hub without watches over the published views.
-    #[must_use]
-    pub fn new(
-        identity: Identity,
-        progress: Arc<Progress>,
-        views: StateViews,
-        options: WatchOptions,
-    ) -> Self {
-        let routed = views.load().revision().get();
-        WatchHub(Arc::new(Shared {
-            identity,
-            progress,
-            views,
-            options,
-            hub: Mutex::new(Hub::new(routed, options.seed)),
-            steps: Steps::default(),
-            events: AtomicU64::new(0),
-            now_ms: AtomicU64::new(0),
-        }))
-    }
-
-    /// Opens a session for one client stream.
-    #[must_use]
-    pub fn open(&self) -> WatchSession {
-        WatchSession::new(Arc::clone(&self.0))
-    }
-
-    /// Routes the changes between the last routed revision and `view`, the newest published one.
-    pub(crate) fn route(&self, view: &Arc<View>) {
-        let mut wakes = Vec::new();
-        self.0.hub.lock().route(view, &mut wakes);
-        wake(wakes);
-    }
-
-    /// Handles a state that was replaced by that of a snapshot, published as `view`. The changes
-    /// between were not routed, so every watcher that may want some of them starts to lag.
-    pub(crate) fn jump(&self, view: &View) {
-        let mut wakes = Vec::new();
-        self.0.hub.lock().jump(view.revision().0, &mut wakes);
-        wake(wakes);
-    }
-
-    /// Has each session check again whether its user may have its watches.
-    pub(crate) fn rights_changed(&self) {
-        let mut wakes = Vec::new();
-        self.0.hub.lock().rights_changed(&mut wakes);
-        wake(wakes);
-    }
-
-    /// Sends due progress notifications, and empties inboxes that are not read. To be called about
-    /// ten times a second.
-    pub fn tick(&self, now_ms: u64) {
-        let mut wakes = Vec::new();
-        let interval_ms = self.0.options.progress_interval_ms;
-        self.0.now_ms.store(now_ms, Ordering::Relaxed);
-        self.0.hub.lock().tick(now_ms, interval_ms, &mut wakes);
-        wake(wakes);
-        self.0.steps.tick();
-    }
-
-    /// The metrics of watches.
-    #[must_use]
-    pub fn counts(&self) -> WatchCounts {
-        let hub = self.0.hub.lock();
-        WatchCounts {
-            sessions: hub.sessions.len() as u64,
-            watches: hub.watchers.len() as u64,
-            lagging: hub.lagging,
-            waiting: hub.sessions.iter().map(|s| s.inbox.waiting()).sum(),
-            events: self.0.events.load(Ordering::Relaxed),
-        }
-    }
-
-    /// The first key of each watch.
-    #[must_use]
-    pub fn watched_keys(&self) -> Vec<Bytes> {
-        let hub = self.0.hub.lock();
-        let first = |watcher: &Watcher| match &watcher.interest {
-            Interest::Key(key) | Interest::Range(key, _) => key.clone(),
-        };
-        hub.watchers.iter().map(first).collect()
-    }
-}
-
-pub(super) fn wake(wakes: Vec<Waker>) {
-    wakes.into_iter().for_each(Waker::wake);
-}
 
 /// The registration of a watch in the hub.
 #[derive(Debug)]
@@ -294,10 +145,12 @@ pub(super) struct Hub {
     rng: SplitMix64,
     /// Watchers that want changes of the revision that is being routed.
     touched: Vec<u32>,
+    /// The places that were made for the news that are being routed.
+    places: u64,
 }
 
 impl Hub {
-    fn new(routed: i64, seed: u64) -> Self {
+    pub(super) fn new(routed: i64, seed: u64) -> Self {
         Hub {
             routed,
             source: LastSource::default(),
@@ -309,6 +162,7 @@ impl Hub {
             now_ms: 0,
             rng: SplitMix64::new(seed),
             touched: Vec::new(),
+            places: 0,
         }
     }
 
@@ -328,6 +182,36 @@ impl Hub {
             left == 0,
             "a session was closed with {left} watches in the hub"
         );
+    }
+
+    /// The metrics, with so many events that were sent.
+    pub(super) fn counts(&self, events: u64) -> WatchCounts {
+        WatchCounts {
+            sessions: self.sessions.len() as u64,
+            watches: self.watchers.len() as u64,
+            lagging: self.lagging,
+            waiting: self.sessions.iter().map(|s| s.inbox.waiting()).sum(),
+            events,
+        }
+    }
+
+    /// The first key of each watch.
+    pub(super) fn watched_keys(&self) -> Vec<Bytes> {
+        let first = |watcher: &Watcher| match &watcher.interest {
+            Interest::Key(key) | Interest::Range(key, _) => key.clone(),
+        };
+        self.watchers.iter().map(first).collect()
+    }
+
+    /// Tells the watchers that it concerns. Returns the number of places that this has made for them.
+    pub(super) fn announce(&mut self, news: &News, wakes: &mut Vec<Waker>) -> u64 {
+        self.places = 0;
+        match news {
+            News::Changes(view) => self.route(view, wakes),
+            News::Jump(revision) => self.jump(*revision, wakes),
+            News::RightsChanged => self.rights_changed(wakes),
+        }
+        self.places
     }
 
     fn rights_changed(&self, wakes: &mut Vec<Waker>) {
@@ -540,6 +424,7 @@ impl Hub {
         wakes: &mut Vec<Waker>,
         part_of: impl Fn(&mut Watcher) -> Option<Part>,
     ) {
+        self.places += slots.len() as u64;
         for group in slots.chunks(limits::WATCH_ROUTED_PER_LOCK_MAX) {
             group.iter().for_each(|slot| self.watchers.prefetch(*slot));
             let mut locked: Option<(u32, _, _)> = None;
@@ -570,7 +455,7 @@ impl Hub {
         }
     }
 
-    fn tick(&mut self, now_ms: u64, interval_ms: u64, wakes: &mut Vec<Waker>) {
+    pub(super) fn tick(&mut self, now_ms: u64, interval_ms: u64, wakes: &mut Vec<Waker>) {
         self.now_ms = now_ms;
         let mut taken = Vec::new();
         for session in self.sessions.iter_mut() {

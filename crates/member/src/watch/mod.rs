@@ -1,6 +1,6 @@
 //! Watches: routes changes to watchers and encodes the responses.
 //!
-//! After each publication, the applier routes the changes through an interest index to the sessions
+//! After each publication, the applier or the router routes the changes through an interest index to the sessions
 //! with matching watchers ([`WatchHub`]). A [`WatchSession`] is one stream of a client: it handles
 //! the client's requests and returns encoded responses when the transport can send them.
 //!
@@ -17,7 +17,7 @@
 //!
 //! Invariants: every change up to [`hub::Hub`]'s `routed` revision is in the inboxes of all
 //! watchers that want it, or the watcher is lagging with a cursor at or before it. The lock of the
-//! hub is taken before that of an inbox. Wakers are never called under a lock.
+//! hub is taken before that of an inbox or of [`unrouted`]. Wakers are never called under a lock.
 
 mod encode;
 mod fill;
@@ -26,10 +26,12 @@ mod inbox;
 mod lag;
 mod places;
 mod session;
+mod shared;
 mod source;
 mod steps;
 #[cfg(test)]
 mod tests;
+mod unrouted;
 
-pub use hub::{WatchCounts, WatchHub, WatchOptions};
 pub use session::{Pulled, WatchSession};
+pub use shared::{WatchCounts, WatchHub, WatchOptions};

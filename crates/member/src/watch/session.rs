@@ -2,10 +2,11 @@
 
 use super::encode::{self, Events, Suffix};
 use super::fill::fill;
-use super::hub::{Filter, Hub, Shared, WatchSpec, Watcher};
+use super::hub::{Filter, Hub, WatchSpec, Watcher};
 use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
 use super::places::{Changes, Places};
+use super::shared::Shared;
 use super::source::Source;
 use crate::auth_info::AuthInfo;
 use bytes::Bytes;
@@ -185,6 +186,8 @@ impl WatchSession {
             Some(RequestUnion::CreateRequest(create)) => self.create(create, who),
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => {
+                // The response has to cover the writes that the client knows of.
+                self.shared.route_waiting();
                 let slots = self.watches.values().filter_map(|watch| watch.slot);
                 self.shared.hub.lock().progress_of_all(slots);
             }
@@ -283,6 +286,10 @@ impl WatchSession {
 
     fn create(&mut self, request: WatchCreateRequest, who: &AuthInfo) {
         let shared = Arc::clone(&self.shared);
+        if request.start_revision > 0 {
+            // Or it would get changes that the client knows to be compacted.
+            shared.route_waiting();
+        }
         let mut hub = shared.hub.lock();
         // Loaded under the lock, so that no change is routed between this revision and the
         // registration of the watcher.
