@@ -39,6 +39,7 @@ use tenet_state::{
     Authorized, Member, ReadFailure, Response, check_range, check_txn, is_read_only,
     is_serializable,
 };
+use tenet_store::ReadMode;
 use tokio::sync::{Semaphore, watch};
 
 /// The etcd release whose surface this is.
@@ -267,7 +268,7 @@ impl Node {
         let begin = Instant::now();
         let cached = self.0.frontend.range_cached(&view, &request);
         let result = match cached.map_err(read_error) {
-            Ok(None) => self.range_cold(view, request).await,
+            Ok(None) => Box::pin(self.range_cold(view, request)).await,
             Ok(Some(response)) => Ok(response),
             Err(error) => Err(error),
         };
@@ -282,8 +283,15 @@ impl Node {
         request: RangeRequest,
     ) -> Result<RangeResponse, ApiError> {
         let node = self.clone();
-        let read = move || node.0.frontend.range_in(&view, &request);
-        self.0.cold_reads.run(read).await?.map_err(read_error)
+        let read = move |response: &mut RangeResponse, mode| {
+            let found = match mode {
+                ReadMode::Cached => node.0.frontend.range_cached(&view, &request)?,
+                ReadMode::Blocking => Some(node.0.frontend.range_in(&view, &request)?),
+            };
+            Ok(found.map(|found| *response = found).is_some())
+        };
+        let cold = self.0.cold_reads.read_cold(RangeResponse::default(), read);
+        cold.await
     }
 
     /// Opens a session for one stream of watches.

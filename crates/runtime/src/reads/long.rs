@@ -147,7 +147,9 @@ impl Node {
             let begin = Instant::now();
             let opened = match view.open_range(&request, ReadMode::Cached) {
                 // Rare paths are boxed to keep this future small.
-                Err(error) if error.is_cold() => Box::pin(self.open_cold(&view, &request)).await?,
+                Err(error) if error.is_cold() => {
+                    Box::pin(self.open_cold(&view, &request, error)).await?
+                }
                 other => other,
             };
             self.metrics().read(opened.is_ok(), begin);
@@ -175,10 +177,14 @@ impl Node {
         &self,
         view: &Arc<View>,
         request: &RangeRequest,
+        cold: MvccError,
     ) -> Result<Result<Opened, MvccError>, ApiError> {
         let (view, request) = (Arc::clone(view), request.clone());
-        let read = move || view.open_range(&request, ReadMode::Blocking);
-        self.cold_reads().run(read).await
+        let read = move |opened: &mut Result<Opened, MvccError>, mode| {
+            *opened = view.open_range(&request, mode);
+            Ok(!opened.as_ref().is_err_and(MvccError::is_cold))
+        };
+        self.cold_reads().read_cold(Err(cold), read).await
     }
 
     /// Opens a range in another order than that of the keys.
