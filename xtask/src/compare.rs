@@ -9,6 +9,7 @@
 
 mod aged;
 mod bare_disk;
+mod cold_gets;
 mod costly_writes;
 mod costs;
 mod distance;
@@ -62,14 +63,15 @@ usage: cargo xtask compare [options]
   --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
   --earlier REV   builds that commit of Tenet, and measures it too in steady, many-clients, fan-out,
                   cluster, renewals, distance, threads, routing, key-forms, objects, aged,
-                  leased-keys, recovery, costly-writes and queues
+                  leased-keys, recovery, cold-gets, costly-writes and queues
   --bench WORDS   the load generator (\"target/release/tenet bench\")
   --group NAME    only this group of scenarios: steady, many-clients, million, watches, fan-out,
                   lease, cluster, cluster-leases, renewals, overload, lists, store, short, big-reads,
                   many, stalls, users, json, costs, tracing, pgo, threads, routing, key-forms, objects,
-                  aged, leased-keys, costly-writes, queues, recovery, distance, others or bare-disk;
+                  aged, leased-keys, cold-gets, costly-writes, queues, recovery, distance, others
+                  or bare-disk;
                   lists, store, short, many, stalls, threads, key-forms, objects, aged, leased-keys,
-                  recovery, distance and costly-writes need root, for cgroups and cold files,
+                  recovery, distance, cold-gets and costly-writes need root for cgroups and cold files,
                   stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
                   bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
                   `cargo xtask dist --pgo`

@@ -252,7 +252,7 @@ const HEAD: &str = "\
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
 In `steady`, `cluster`, `many-clients`, `store`, `threads`, `routing` and `stalls` it has Tenet's own HTTP/2. The other groups were measured with the `h2` library, with which it took about as much CPU time as Tenet, and could limit Tenet's rates.
-In those seven, and in `million`, `watches`, `fan-out`, `lease`, `renewals`, `distance`, `overload`, `lists`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `costly-writes` and `queues`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In those seven, and in `million`, `watches`, `fan-out`, `lease`, `renewals`, `distance`, `overload`, `lists`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `cold-gets`, `costly-writes` and `queues`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
@@ -305,6 +305,7 @@ fn section(raw: &Value) -> String {
         Some("key-forms") => super::key_forms::METHOD.to_owned() + &servers_table(raw),
         Some("objects") => super::objects::METHOD.to_owned() + &servers_table(raw),
         Some("leased-keys") => super::leased_keys::METHOD.to_owned() + &servers_table(raw),
+        Some("cold-gets") => super::cold_gets::METHOD.to_owned() + &servers_table(raw),
         Some("costly-writes") => super::costly_writes::METHOD.to_owned() + &servers_table(raw),
         Some("recovery") => super::recovery::METHOD.to_owned() + &servers_table(raw),
         Some("renewals") => super::renewals::METHOD.to_owned() + &servers_table(raw),

@@ -6,9 +6,9 @@ use super::measure::{Bench, cpu_ratio};
 use super::server::{Contender, Kind, Server};
 use super::watched::Memory;
 use super::{
-    aged, bare_disk, costly_writes, costs, distance, fan_out, key_forms, leased_keys, lists,
-    many_clients, objects, others, overload, queues, recovery, renewals, routing, stalls, store,
-    threads, users,
+    aged, bare_disk, cold_gets, costly_writes, costs, distance, fan_out, key_forms, leased_keys,
+    lists, many_clients, objects, others, overload, queues, recovery, renewals, routing, stalls,
+    store, threads, users,
 };
 use crate::Failure;
 use crate::repo::Repo;
@@ -172,6 +172,11 @@ pub(super) const GROUPS: &[Group] = &[
         name: "recovery",
         kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
         run: recovery::recovery,
+    },
+    Group {
+        name: "cold-gets",
+        kinds: &[Kind::Tenet, Kind::Earlier, Kind::Etcd],
+        run: cold_gets::cold_gets,
     },
     Group {
         name: "costly-writes",
