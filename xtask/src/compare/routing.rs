@@ -18,7 +18,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 CPU time of each thread in us per put of one key with 1,000 watchers, measured as in [threads](#threads). The watchers share 10 connections.
-The load generator reads the events of about 1,500 puts a second. So while puts wait for their events, batches are small, and large ones need a burst into an idle server. Each round has five bursts.
+The load generator reads the events of only a few thousand puts a second. So while puts wait for their events, batches are small, and large ones need a burst into an idle server. Each round has five bursts.
 With so many watchers the router routes, the applier only the first changes after a pause of a second. Nothing is routed to watchers that lag. `lagging` is the most of those, read five times a second.
 ";
 
