@@ -58,7 +58,7 @@ impl Cluster {
         }
     }
 
-    fn members_at(&self, at: usize) -> Vec<Member> {
+    pub(super) fn members_at(&self, at: usize) -> Vec<Member> {
         let member = self.nodes[at].member.as_ref().expect("it runs");
         member.state().views().load().cluster.members.clone()
     }

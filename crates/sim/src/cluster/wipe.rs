@@ -21,12 +21,20 @@ impl Cluster {
         if again || lost >= (self.nodes.len() - 1) / 2 || !self.is_known(at) {
             return false;
         }
+        // For a member that has not applied a promotion, this one may be more than a minority of the voters.
+        if (0..self.nodes.len()).any(|other| other != at && self.knows_learner(other)) {
+            return false;
+        }
         self.stop(at, false);
         let node = &mut self.nodes[at];
         node.disk = SimDisk::new(self.settings.seed ^ self.now, Config::default());
         node.disk_fails = false;
         node.state = NodeState::DiskLost;
         true
+    }
+
+    fn knows_learner(&self, at: usize) -> bool {
+        self.members_at(at).iter().any(|member| member.is_learner)
     }
 
     /// Whether all other members run, may vote, and have applied the URLs that this one has
