@@ -50,6 +50,8 @@ struct Driver {
     terms: BTreeMap<u64, u64>,
     /// Those in the log of its leader.
     leader: BTreeMap<u64, u64>,
+    /// Whether another member leads the present term. Two leaders of one term would break log matching.
+    has_leader: bool,
     /// All work so far, as text.
     work: Vec<String>,
 }
@@ -63,6 +65,7 @@ impl Driver {
             writing: VecDeque::new(),
             leader: terms.clone(),
             terms,
+            has_leader: true,
             work: Vec::new(),
         }
     }
@@ -71,6 +74,7 @@ impl Driver {
         let status = self.raft.status();
         let (term, end) = (self.raft.term().get(), *self.leader.keys().last().unwrap());
         match event {
+            Event::Grows | Event::Entries { .. } | Event::Snapshot { .. } if !self.has_leader => {}
             Event::Grows => drop(self.leader.insert(end + 1, term)),
             Event::Entries { back, uncommitted } => {
                 let [after, commit] = [back, uncommitted].map(|back| end.saturating_sub(back));
@@ -88,11 +92,12 @@ impl Driver {
             }
             Event::NextTerm { lacks } => {
                 let has = (status.last.get().saturating_sub(lacks)).max(status.commit.get());
-                self.leader = self.terms.clone();
+                (self.leader, self.has_leader) = (self.terms.clone(), true);
                 self.leader.retain(|index, _| *index <= has);
                 self.step(message(MessageType::Heartbeat, term + 1));
             }
             Event::Elected => {
+                self.has_leader = false;
                 self.raft.campaign();
                 self.take_work();
                 self.write_all();
