@@ -296,7 +296,25 @@ impl Tree {
 
     /// The newest entry of `key` up to main revision `at`, tombstones included.
     pub(crate) fn find(&self, key: &[u8], at: i64) -> Option<Entry> {
+        self.find_by(key, at, None)
+    }
+
+    /// Like [`Tree::find`]. `guess` saves a search if it is right, and the entry is in the leaf of the head.
+    pub(crate) fn find_by(&self, key: &[u8], at: i64, guess: Option<Path>) -> Option<Entry> {
         let wanted = Rev::new(at, u32::MAX);
+        let guess = guess.unwrap_or_else(|| Path::guess(&self.root, key));
+        if let Some(Located { leaf, place, .. }) = guess.confirmed(&self.root, key) {
+            let found = leaf.find_at(place, wanted, wanted.min(self.newest));
+            let may_continue = place.new.is_none() && place.number + 1 == leaf.key_count();
+            if found.is_some() || !may_continue {
+                return found;
+            }
+        }
+        self.search(key, wanted)
+    }
+
+    /// The newest entry of `key` up to revision `wanted`, found by whole comparisons.
+    fn search(&self, key: &[u8], wanted: Rev) -> Option<Entry> {
         let mut node = &self.root.node;
         // If the position is at the end of a leaf, the entry may be the first of the next one.
         let mut next: Option<&Node> = None;
@@ -325,17 +343,6 @@ impl Tree {
         };
         let is_first = leaf.first_key() == key;
         is_first.then(|| leaf.find(0, wanted, visible)).flatten()
-    }
-
-    /// Like [`Tree::find`]. `guess` saves a search if it is right, and the entry is in the leaf of the head.
-    pub(crate) fn find_by(&self, key: &[u8], at: i64, guess: Option<Path>) -> Option<Entry> {
-        let wanted = Rev::new(at, u32::MAX);
-        self.confirm(key, guess)
-            .and_then(|head| {
-                head.leaf
-                    .find_at(head.place, wanted, wanted.min(self.newest))
-            })
-            .or_else(|| self.find(key, at))
     }
 
     /// The newest entry of `key`, if the key is alive.

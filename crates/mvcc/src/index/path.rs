@@ -4,6 +4,7 @@
 //! write is only a guess, and is confirmed before it is used.
 
 use super::{Child, INNER_CHILDREN_MAX, KeyPlace, Leaf, Node};
+use tenet_base::cache_lines::prefetch;
 
 /// Bits of a path for each inner node.
 const TURN_BITS: u32 = INNER_CHILDREN_MAX.next_power_of_two().ilog2();
@@ -60,6 +61,21 @@ impl Path {
             }
         }
         None
+    }
+
+    /// Nearly always the path to `key`, with one wait for memory on each level instead of three: the
+    /// common prefix of a node is not read, and all of its children are loaded with its separators.
+    #[inline]
+    pub(super) fn guess(root: &Child, key: &[u8]) -> Path {
+        let (mut path, mut node) = (Path::default(), &root.node);
+        while let Node::Inner(inner) = node {
+            prefetch(&inner.children);
+            let turn = inner.seps.guess_rank(key);
+            path.push(turn);
+            node = &inner.children[turn].node;
+            node.prefetch();
+        }
+        path
     }
 
     /// This path, if it certainly leads to `key`.

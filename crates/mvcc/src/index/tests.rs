@@ -60,7 +60,8 @@ impl Twin {
         let head = newest.filter(|head| !head.tombstone);
         assert_eq!(self.tree.head_by(key, guess).as_ref().map(plain), head);
         for at in [rev.main / 2, rev.main - 3, rev.main - 1] {
-            assert_eq!(self.tree.find_by(key, at, guess), self.tree.find(key, at));
+            let searched = self.tree.search(key, Rev::new(at, u32::MAX));
+            assert_eq!(self.tree.find_by(key, at, guess), searched);
         }
         let entry = match (delete, head) {
             (true, None) => return assert!(self.tree.delete(key, rev, guess).is_none()),
@@ -556,6 +557,27 @@ fn any_guess_is_confirmed_only_as_the_path_of_a_search() {
         }
     }
     assert!(behind_last > 5, "{behind_last}");
+}
+
+/// The keys of a node can differ from its common prefix in bytes that a guess does not read.
+#[test]
+fn a_key_is_found_although_the_guess_of_its_path_is_wrong() {
+    let key = |kind: u64, name: u64| format!("/{kind}/replicas-{name:02}").into_bytes();
+    let (mut twin, mut rng) = (Twin::new(), SplitMix64::new(4));
+    for main in 2..900 {
+        let written = key(rng.below(9), rng.below(60));
+        twin.write(&written, Rev::new(main, 0), false);
+    }
+    let (root, mut wrong) = (&twin.tree.root, 0);
+    for key in (0..600).map(|at| key(at / 60, at % 60)) {
+        let is_wrong = Path::guess(root, &key) != Path::to(root, &key).unwrap().path;
+        wrong += usize::from(is_wrong && twin.find(&key, i64::MAX).is_some());
+        for at in [300, i64::MAX] {
+            let found = twin.tree.find(&key, at);
+            assert_eq!(found.as_ref().map(plain), twin.find(&key, at).copied());
+        }
+    }
+    assert!(wrong > 0);
 }
 
 #[test]
