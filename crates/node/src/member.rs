@@ -131,6 +131,10 @@ impl Backend for LocalMember {
         }
     }
 
+    fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        self.node.views().load().prefetch(keys);
+    }
+
     async fn range_stream(&self, call: &Call, request: pb::RangeRequest) -> Result<Chunks, Status> {
         let who = self.user_of(call);
         Ok(Chunks(self.node.range_stream(request, &who).await?))

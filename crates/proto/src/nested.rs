@@ -19,7 +19,7 @@ const DEPTH_MAX: usize = 128;
 const ENTRY_PUT: u32 = 4;
 const ENTRY_DELETE: u32 = 5;
 const ENTRY_TXN: u32 = 6;
-/// `key` in `PutRequest` and `DeleteRangeRequest`, `compare` in `TxnRequest`, and `key` in `Compare`.
+/// `key` in the requests of a range, a put and a deletion, `compare` in `TxnRequest`, and `key` in `Compare`.
 const KEY: u32 = 1;
 const COMPARE: u32 = 1;
 const COMPARE_KEY: u32 = 3;
@@ -68,6 +68,12 @@ pub fn written_key(entry: &[u8]) -> Option<&[u8]> {
         _ => return None,
     };
     Some(key)
+}
+
+/// The same for the first key that an encoded `RangeRequest` reads.
+#[must_use]
+pub fn range_key(request: &[u8]) -> Option<&[u8]> {
+    first_part(request).and_then(|(tag, key)| (tag == KEY).then_some(key))
 }
 
 /// The number and the content of the first length-delimited field, which only numbers may precede.

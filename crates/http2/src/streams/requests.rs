@@ -96,6 +96,12 @@ impl Streams {
         Ok(())
     }
 
+    /// The bytes of a request that were received and not taken; `None` if its stream has closed.
+    pub(crate) fn unread(&self, id: StreamId) -> Option<&[u8]> {
+        let request = &self.open.get(&id)?.request;
+        Some(&request.received[request.taken..])
+    }
+
     /// Takes the next bytes of a request; `None` at its end.
     pub(crate) fn poll_data(
         &mut self,

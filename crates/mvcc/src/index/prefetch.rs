@@ -1,6 +1,6 @@
-//! Loads the nodes that a group of writes will touch into the processor's cache.
+//! Loads the nodes that a group of writes or reads will touch into the processor's cache.
 //!
-//! A write in a large index misses the cache several times on each level, one miss after the other,
+//! A search in a large index misses the cache several times on each level, one miss after the other,
 //! since each load gives the address of the next. The paths of different keys do not depend on each
 //! other. So they are walked together, level by level, and the processor overlaps the misses.
 //! The writes then follow these paths instead of searching again.
@@ -69,6 +69,14 @@ impl Tree {
             (found.marks, found.left) = (keys.map(mark), 0..count);
         }
         found
+    }
+
+    /// Prefetches the paths to all of these keys. Takes none from the iterator if the index has few keys,
+    /// however long their histories are: a read searches again, which then costs more than it saves.
+    pub(crate) fn prefetch_reads<'a>(&self, mut keys: impl Iterator<Item = &'a [u8]>) {
+        if self.live() >= ENTRIES_MIN {
+            while self.prefetch(keys.by_ref()).left.len() == PREFETCH_KEYS_MAX {}
+        }
     }
 
     fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {

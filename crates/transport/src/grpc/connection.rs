@@ -8,6 +8,7 @@
 
 use super::budget::Budget;
 use super::head::{Head, Rejection};
+use super::inbound::uncompressed_message;
 use super::turns::{Turn, Turns};
 use super::waker::LocalWaker;
 use super::web::{self, WebHead};
@@ -19,9 +20,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tenet_api::{Backend, Caller, Front};
+use tenet_api::{Backend, Caller, Front, Method};
 use tenet_base::{cache_lines, limits};
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
+use tenet_proto::nested::range_key;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
@@ -178,6 +180,12 @@ enum Request {
     Call(Head),
     Rejected(Box<Rejection>),
     Web(Result<Box<WebHead>, Reason>),
+}
+
+impl Request {
+    fn is_range(&self) -> bool {
+        matches!(self, Request::Call(head) if head.method == Method::KvRange)
+    }
 }
 
 impl<B> Link<B> {
@@ -351,7 +359,17 @@ where
         cx.waker().wake_by_ref();
     }
 
+    /// Tells the backend the keys of the ranges that start next.
+    fn announce_ranges(&self) {
+        let connection = &self.connection;
+        connection.peek(STARTS_MAX, Request::is_range, |bodies| {
+            let keys = bodies.filter_map(|body| range_key(uncompressed_message(body)?));
+            self.link.server.front.backend().prefetch(keys);
+        });
+    }
+
     fn start_calls(&mut self) {
+        self.announce_ranges();
         for _ in 0..STARTS_MAX {
             let Some((request, body, mut responder)) = self.connection.accept() else {
                 return;
