@@ -61,19 +61,22 @@ pub fn first_key(request: &TxnRequest) -> (&[u8], &[u8]) {
 /// deletion, or the first that a transaction compares. It is a hint; the bytes may be anything.
 #[must_use]
 pub fn written_key(entry: &[u8]) -> Option<&[u8]> {
-    let content = |bytes, wanted| first_part(bytes).filter(|(tag, _)| *tag == wanted);
-    let (_, key) = match first_part(entry)? {
-        (ENTRY_PUT | ENTRY_DELETE, request) => content(request, KEY)?,
-        (ENTRY_TXN, txn) => content(content(txn, COMPARE)?.1, COMPARE_KEY)?,
-        _ => return None,
-    };
-    Some(key)
+    match first_part(entry)? {
+        (ENTRY_PUT | ENTRY_DELETE, request) => first_content(request, KEY),
+        (ENTRY_TXN, txn) => first_content(first_content(txn, COMPARE)?, COMPARE_KEY),
+        _ => None,
+    }
 }
 
 /// The same for the first key that an encoded `RangeRequest` reads.
 #[must_use]
 pub fn range_key(request: &[u8]) -> Option<&[u8]> {
-    first_part(request).and_then(|(tag, key)| (tag == KEY).then_some(key))
+    first_content(request, KEY)
+}
+
+/// The content of the [`first_part`], if it has the number `wanted`.
+fn first_content(bytes: &[u8], wanted: u32) -> Option<&[u8]> {
+    first_part(bytes).and_then(|(tag, content)| (tag == wanted).then_some(content))
 }
 
 /// The number and the content of the first length-delimited field, which only numbers may precede.
