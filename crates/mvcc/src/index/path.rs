@@ -1,7 +1,7 @@
 //! The place of a key in the index, as the child that is taken on each level.
 //!
 //! A write follows it to its leaf, and again to update or copy the subtrees above. A path from before a
-//! write is only a guess, and is confirmed before it is used.
+//! write is only a guess, and is confirmed before it is used. So is the one that a read guesses.
 
 use super::{Child, INNER_CHILDREN_MAX, KeyPlace, Leaf, Node};
 use tenet_base::cache_lines::prefetch;
