@@ -50,7 +50,27 @@ pub(crate) struct Field {
     is_value_valid: bool,
 }
 
+/// The static table as fields.
+static STATIC_FIELDS: [Field; STATIC_TABLE.len()] = {
+    let mut fields = [Field::of_static(STATIC_TABLE[0]); _];
+    let mut at = 1;
+    while at < fields.len() {
+        fields[at] = Field::of_static(STATIC_TABLE[at]);
+        at += 1;
+    }
+    fields
+};
+
 impl Field {
+    const fn of_static((name, value): (&'static str, &'static str)) -> Field {
+        Field {
+            name: Text::Static(name),
+            value: Text::Static(value),
+            is_name_valid: true,
+            is_value_valid: true,
+        }
+    }
+
     pub(crate) fn is_valid(&self) -> bool {
         self.is_name_valid && self.is_value_valid
     }
@@ -104,17 +124,18 @@ impl Decoder {
         }
         while let Some(first) = block.first() {
             let field = match first {
+                // Not copied: to read a value right after it was written in parts stalls a processor.
                 0x80.. => self.get(integer(&mut block, 7)?)?,
                 0x40.. => {
                     let field = self.literal(&mut block, 6)?;
                     self.insert(field);
-                    field
+                    &{ field }
                 }
                 // The size may change only at the start of a block.
                 0x20.. => return None,
-                _ => self.literal(&mut block, 4)?,
+                _ => &self.literal(&mut block, 4)?,
             };
-            visit(&field, &self.buffer);
+            visit(field, &self.buffer);
         }
         Some(())
     }
@@ -142,17 +163,10 @@ impl Decoder {
     }
 
     #[inline]
-    fn get(&self, index: usize) -> Option<Field> {
+    fn get(&self, index: usize) -> Option<&Field> {
         let at = index.checked_sub(1)?;
-        match STATIC_TABLE.get(at) {
-            Some((name, value)) => Some(Field {
-                name: Text::Static(name),
-                value: Text::Static(value),
-                is_name_valid: true,
-                is_value_valid: true,
-            }),
-            None => self.table.get(at - STATIC_TABLE.len()).copied(),
-        }
+        let dynamic = || self.table.get(at - STATIC_FIELDS.len());
+        STATIC_FIELDS.get(at).or_else(dynamic)
     }
 
     /// Decodes a field with a literal value. The index of its name has so many bits.
