@@ -22,6 +22,7 @@ mod output;
 mod pings;
 mod receive;
 mod sides;
+mod stream_table;
 mod streams;
 mod window;
 

@@ -4,10 +4,10 @@ use super::{Failure, Received, Windows};
 use crate::frame::{Reason, StreamId, Violation, WINDOW_BYTES_DEFAULT, flag, kind, setting};
 use crate::hpack::RequestEncoder;
 use crate::output::Output;
+use crate::stream_table::StreamTable;
 use crate::streams::{register, wake};
 use crate::window::ReceiveWindow;
 use bytes::{Buf as _, BytesMut};
-use foldhash::HashMap;
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 
@@ -23,7 +23,7 @@ pub(super) struct State<F> {
     /// The header block that was encoded last.
     block: Vec<u8>,
     /// Streams stay until their owner drops them, and count against `streams_max` so long.
-    streams: HashMap<StreamId, Stream<F>>,
+    streams: StreamTable<Stream<F>>,
     next: StreamId,
     /// `None` until the server has sent its settings.
     streams_max: Option<usize>,
@@ -116,7 +116,7 @@ impl<F> State<F> {
             encoder: RequestEncoder::new(),
             driver: None,
             block: Vec::new(),
-            streams: HashMap::default(),
+            streams: StreamTable::default(),
             next: StreamId(1),
             streams_max: None,
             opening: Vec::new(),
@@ -144,7 +144,7 @@ impl<F> State<F> {
     /// Ends the streams after this one, and refuses new ones.
     pub(super) fn refuse_after(&mut self, last: StreamId, failure: &Failure) {
         self.refusal.get_or_insert_with(|| failure.clone());
-        let later = self.streams.iter_mut().filter(|(id, _)| **id > last);
+        let later = self.streams.iter_mut().filter(|(id, _)| *id > last);
         later.for_each(|(_, stream)| stream.abort(failure));
         self.opening.drain(..).for_each(Waker::wake);
     }
@@ -152,7 +152,7 @@ impl<F> State<F> {
     pub(super) fn send(&mut self, id: StreamId, data: &[u8], ends: bool) {
         let is_open =
             |stream: &&mut Stream<F>| stream.request == Request::Open && stream.outcome.is_none();
-        let Some(stream) = self.streams.get_mut(&id).filter(is_open) else {
+        let Some(stream) = self.streams.get_mut(id).filter(is_open) else {
             return;
         };
         if ends {
@@ -172,7 +172,7 @@ impl<F> State<F> {
     /// Forgets a stream, and cancels it if the server still has it.
     pub(super) fn remove(&mut self, id: StreamId) {
         let is_open = |one: Stream<F>| one.request != Request::Ended || one.outcome.is_none();
-        if self.streams.remove(&id).is_some_and(is_open) {
+        if self.streams.remove(id).is_some_and(is_open) {
             self.output.reset(id, Reason::Cancel);
             wake(&mut self.driver);
         }
@@ -189,7 +189,7 @@ impl<F> State<F> {
                 setting::INITIAL_WINDOW_SIZE => {
                     let more = i64::from(value) - self.first_window_bytes;
                     self.first_window_bytes += more;
-                    for id in Vec::from_iter(self.streams.keys().copied()) {
+                    for id in Vec::from_iter(self.streams.iter_mut().map(|(id, _)| id)) {
                         self.enlarge_window(id, more);
                     }
                 }
@@ -205,7 +205,7 @@ impl<F> State<F> {
     pub(super) fn enlarge_window(&mut self, id: StreamId, more_bytes: i64) {
         if id == StreamId::CONNECTION {
             self.send_window_bytes = self.send_window_bytes.saturating_add(more_bytes);
-        } else if let Some(stream) = self.streams.get_mut(&id) {
+        } else if let Some(stream) = self.streams.get_mut(id) {
             if stream.send_window_bytes <= 0 && !stream.unsent.is_empty() {
                 self.blocked.push_back(id);
             }
@@ -219,7 +219,7 @@ impl<F> State<F> {
             && let Some(id) = self.blocked.pop_front()
         {
             let has_unsent = |stream: &&mut Stream<F>| !stream.unsent.is_empty();
-            let Some(stream) = self.streams.get_mut(&id).filter(has_unsent) else {
+            let Some(stream) = self.streams.get_mut(id).filter(has_unsent) else {
                 continue;
             };
             let mut unsent = std::mem::take(&mut stream.unsent);
@@ -244,7 +244,7 @@ impl<F> State<F> {
         }
         let increment = self.receive_window.release(payload_bytes);
         self.output.window_update(StreamId::CONNECTION, increment);
-        let Some(stream) = self.streams.get_mut(&id) else {
+        let Some(stream) = self.streams.get_mut(id) else {
             return Ok(());
         };
         if !stream.receive_window.receive(payload_bytes) {
@@ -259,17 +259,17 @@ impl<F> State<F> {
 
     /// The fields of a response, unless its stream was dropped.
     pub(super) fn fields_of(&mut self, id: StreamId) -> Option<&mut F> {
-        self.streams.get_mut(&id).map(|stream| &mut stream.fields)
+        self.streams.get_mut(id).map(|stream| &mut stream.fields)
     }
 
     pub(super) fn end_response(&mut self, id: StreamId) {
-        if let Some(stream) = self.streams.get_mut(&id) {
+        if let Some(stream) = self.streams.get_mut(id) {
             stream.finish(Ok(()));
         }
     }
 
     pub(super) fn reset(&mut self, id: StreamId, code: u32) {
-        if let Some(stream) = self.streams.get_mut(&id) {
+        if let Some(stream) = self.streams.get_mut(id) {
             stream.abort(&Failure::Reset(code));
         }
     }
@@ -315,7 +315,7 @@ impl<F: Default> State<F> {
         id: StreamId,
         cx: &Context<'_>,
     ) -> Poll<Result<Received<F>, Failure>> {
-        let stream = self.streams.get_mut(&id).expect("its owner has it");
+        let stream = self.streams.get_mut(id).expect("its owner has it");
         let body = std::mem::take(&mut stream.body);
         Poll::Ready(match &stream.outcome {
             Some(Ok(())) => Ok(Received::End(body, std::mem::take(&mut stream.fields))),

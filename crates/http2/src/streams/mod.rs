@@ -9,6 +9,7 @@ mod responses;
 
 use crate::frame::{Reason, StreamId, WINDOW_BYTES_DEFAULT};
 use crate::output::Output;
+use crate::stream_table::StreamTable;
 use crate::window::ReceiveWindow;
 pub(crate) use reminders::remind_by;
 use requests::Request;
@@ -18,9 +19,6 @@ use std::task::Waker;
 use tenet_base::limits::CONNECTION_WINDOW_BYTES;
 use tokio::time::Instant;
 
-/// An empty table with room for more streams than this is freed.
-const KEPT_STREAMS_MAX: usize = 512;
-
 /// An open stream.
 #[derive(Debug)]
 struct Stream {
@@ -28,9 +26,7 @@ struct Stream {
     response: Response,
 }
 
-/// Streams lie in the order in which they were opened. Scattered over a table, each would miss the cache of a
-/// processor that serves many connections.
-type OpenStreams = indexmap::IndexMap<StreamId, Stream, foldhash::fast::RandomState>;
+type OpenStreams = StreamTable<Stream>;
 
 /// The open streams, and the frames for the client.
 #[derive(Debug)]
@@ -64,7 +60,7 @@ impl Streams {
     }
 
     pub(crate) fn is_open(&self, id: StreamId) -> bool {
-        self.open.contains_key(&id)
+        self.open.contains(id)
     }
 
     /// Opens a stream, whose request may have ended already.
@@ -95,7 +91,7 @@ impl Streams {
     /// Closes all streams, because the connection ends.
     pub(crate) fn abort_all(&mut self) {
         self.schedule = Schedule::new();
-        for (_, mut stream) in self.open.drain(..) {
+        for (_, stream) in std::mem::take(&mut self.open).iter_mut() {
             stream.request.wake();
             stream.response.wake();
         }
@@ -114,7 +110,7 @@ impl Streams {
 
     #[inline]
     fn close(&mut self, id: StreamId) -> Option<Stream> {
-        let stream = self.open.swap_remove(&id)?;
+        let stream = self.open.remove(id)?;
         self.release(stream.request.unread_bytes());
         self.schedule.forget(&stream.response, &self.open);
         Some(stream)
@@ -138,9 +134,7 @@ impl Streams {
     /// Frees what a burst has left behind.
     pub(crate) fn trim(&mut self) {
         self.output.trim();
-        if self.open.is_empty() && self.open.capacity() > KEPT_STREAMS_MAX {
-            self.open.shrink_to_fit();
-        }
+        self.open.trim();
     }
 }
 

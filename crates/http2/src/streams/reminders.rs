@@ -31,7 +31,7 @@ pub(crate) fn remind_by(
         None if streams.count() < 2 => return false,
         None => Instant::now() + INTERVAL,
     };
-    let Some(stream) = streams.open.get_mut(&id).filter(|_| time <= deadline) else {
+    let Some(stream) = streams.open.get_mut(id).filter(|_| time <= deadline) else {
         return false;
     };
     stream.response.awaits_reminder = true;
@@ -49,7 +49,7 @@ async fn remind_at(time: Instant, shared: Weak<Mutex<Streams>>) {
     };
     let mut streams = shared.lock();
     streams.reminder = None;
-    for stream in streams.open.values_mut() {
+    for (_, stream) in streams.open.iter_mut() {
         if std::mem::take(&mut stream.response.awaits_reminder) {
             stream.response.wake();
         }

@@ -74,7 +74,7 @@ impl Streams {
             return Err(Violation::new(Reason::FlowControl, text));
         }
         // A client may go on sending until it learns that the stream has closed.
-        let Some(request) = self.open.get_mut(&id).map(|stream| &mut stream.request) else {
+        let Some(request) = self.open.get_mut(id).map(|stream| &mut stream.request) else {
             self.release(frame_bytes);
             return Ok(());
         };
@@ -98,7 +98,7 @@ impl Streams {
 
     /// The bytes of a request that were received and not taken; `None` if its stream has closed.
     pub(crate) fn unread(&self, id: StreamId) -> Option<&[u8]> {
-        let request = &self.open.get(&id)?.request;
+        let request = &self.open.get(id)?.request;
         Some(&request.received[request.taken..])
     }
 
@@ -108,7 +108,7 @@ impl Streams {
         id: StreamId,
         cx: &Context<'_>,
     ) -> Poll<Result<Option<Bytes>, Gone>> {
-        let request = &mut self.open.get_mut(&id).ok_or(Gone)?.request;
+        let request = &mut self.open.get_mut(id).ok_or(Gone)?.request;
         if request.unread_bytes() == 0 {
             if request.has_ended {
                 return Poll::Ready(Ok(None));

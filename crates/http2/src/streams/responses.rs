@@ -158,9 +158,9 @@ impl Schedule {
         self.queued_bytes -= closed.queued_bytes;
         let listed = self.ready.len() + self.windowless.len() + self.roomless.len();
         if listed > 4 * open.len() {
-            self.ready.retain(|id| open.contains_key(id));
-            self.windowless.retain(|id| open.contains_key(id));
-            self.roomless.retain(|id| open.contains_key(id));
+            self.ready.retain(|id| open.contains(*id));
+            self.windowless.retain(|id| open.contains(*id));
+            self.roomless.retain(|id| open.contains(*id));
         }
     }
 }
@@ -174,7 +174,7 @@ impl Streams {
     /// Adds a part to a response. Returns the bytes that the stream has queued then.
     #[inline]
     pub(crate) fn send(&mut self, id: StreamId, mut part: Part) -> Result<usize, Gone> {
-        let response = &mut self.open.get_mut(&id).ok_or(Gone)?.response;
+        let response = &mut self.open.get_mut(id).ok_or(Gone)?.response;
         let (schedule, output) = (&mut self.schedule, &mut self.output);
         if response.queue.is_empty()
             && output.has_room()
@@ -194,7 +194,7 @@ impl Streams {
 
     /// Drops the data that a stream has queued.
     pub(crate) fn drop_queued_data(&mut self, id: StreamId) {
-        let Some(Stream { response, .. }) = self.open.get_mut(&id) else {
+        let Some(Stream { response, .. }) = self.open.get_mut(id) else {
             return;
         };
         response.queue.retain(|part| !matches!(part, Part::Data(_)));
@@ -215,8 +215,8 @@ impl Streams {
     /// Frames queued parts while the output has room, and wakes the writers that may go on.
     pub(crate) fn frame_queued(&mut self) {
         if std::mem::take(&mut self.schedule.has_grown) {
-            for (id, stream) in &mut self.open {
-                self.schedule.resume(*id, &mut stream.response);
+            for (id, stream) in self.open.iter_mut() {
+                self.schedule.resume(id, &mut stream.response);
             }
         }
         while self.output.has_room()
@@ -227,7 +227,7 @@ impl Streams {
         // Not as soon as there is room, or each piece that leaves would wake all of them.
         if self.schedule.queued_bytes < ROOM_BYTES / 2 {
             for id in std::mem::take(&mut self.schedule.roomless) {
-                if let Some(stream) = self.open.get_mut(&id) {
+                if let Some(stream) = self.open.get_mut(id) {
                     stream.response.waits_for_room = false;
                     stream.response.wake();
                 }
@@ -237,7 +237,7 @@ impl Streams {
 
     /// Frames the queue of a stream until it ends, or a part is framed only in part.
     fn take_turn(&mut self, id: StreamId) {
-        let Some(Stream { response, .. }) = self.open.get_mut(&id) else {
+        let Some(Stream { response, .. }) = self.open.get_mut(id) else {
             return;
         };
         let (schedule, output) = (&mut self.schedule, &mut self.output);
@@ -266,7 +266,7 @@ impl Streams {
     /// Ready once the stream has closed.
     #[inline]
     pub(crate) fn poll_gone(&mut self, id: StreamId, cx: &Context<'_>) -> Poll<Gone> {
-        let Some(stream) = self.open.get_mut(&id) else {
+        let Some(stream) = self.open.get_mut(id) else {
             return Poll::Ready(Gone);
         };
         register(&mut stream.response.writer, cx.waker());
@@ -275,7 +275,7 @@ impl Streams {
 
     /// Ready once the stream has nothing queued.
     pub(crate) fn poll_framed(&mut self, id: StreamId, cx: &Context<'_>) -> Poll<Result<(), Gone>> {
-        let response = &mut self.open.get_mut(&id).ok_or(Gone)?.response;
+        let response = &mut self.open.get_mut(id).ok_or(Gone)?.response;
         if response.queue.is_empty() {
             return Poll::Ready(Ok(()));
         }
@@ -290,7 +290,7 @@ impl Streams {
         id: StreamId,
         cx: &Context<'_>,
     ) -> Poll<Result<usize, Gone>> {
-        let response = &mut self.open.get_mut(&id).ok_or(Gone)?.response;
+        let response = &mut self.open.get_mut(id).ok_or(Gone)?.response;
         let window_bytes = self.schedule.window_bytes(response);
         if response.queue.is_empty() && window_bytes > 0 {
             if self.schedule.queued_bytes < ROOM_BYTES {
@@ -306,7 +306,7 @@ impl Streams {
 
     /// Enlarges the window of a stream.
     pub(crate) fn enlarge_window(&mut self, id: StreamId, increment: u32) {
-        let Some(Stream { response, .. }) = self.open.get_mut(&id) else {
+        let Some(Stream { response, .. }) = self.open.get_mut(id) else {
             return;
         };
         let before = self.schedule.window_bytes(response);
