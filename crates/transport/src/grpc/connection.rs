@@ -7,6 +7,7 @@
 //! While it waits for its [`Turn`], its rounds read and start nothing.
 
 use super::budget::Budget;
+use super::calls::Calls;
 use super::head::{Head, Rejection};
 use super::inbound::uncompressed_message;
 use super::turns::{Turn, Turns};
@@ -14,14 +15,13 @@ use super::waker::LocalWaker;
 use super::web::{self, WebHead};
 use super::{dispatch, outbound};
 use crate::http::Http;
-use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenet_api::{Backend, Caller, Front, Method};
-use tenet_base::{cache_lines, limits};
+use tenet_base::limits;
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
 use tenet_proto::nested::range_key;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -32,8 +32,8 @@ use tokio::time::{Instant, Sleep, sleep_until, timeout};
 const ROUNDS_MAX: usize = 16;
 /// Calls that may start or end before their output is written and the task yields.
 const TURN_CALLS_MAX: usize = 512;
-/// Maximum number of calls that start before they are polled. It is small, because the size of the
-/// responses is known only once the calls have run.
+/// Maximum number of calls that start together. It is small, because the size of the responses is
+/// known only once the calls have run.
 const STARTS_MAX: usize = 32;
 /// Time for the last frames of a connection to leave.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
@@ -134,7 +134,7 @@ pub(super) async fn run<B: Backend, S, C>(
     serve: impl Fn(Arc<Link<B>>, Head, RequestBody, Responder) -> C,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send,
-    C: Future<Output = ()>,
+    C: Future<Output = ()> + 'static,
 {
     let link = Arc::new(Link {
         server,
@@ -198,29 +198,10 @@ impl<B> Link<B> {
     }
 }
 
-pin_project_lite::pin_project! {
-    /// A call that is loaded whole when it is polled. After a wait it is not in the cache, and its nested
-    /// futures would miss it one after the other.
-    struct Prefetched<C> {
-        #[pin]
-        call: C,
-    }
-}
-
-impl<C: Future> Future for Prefetched<C> {
-    type Output = C::Output;
-
-    #[inline]
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<C::Output> {
-        cache_lines::prefetch(&self.call);
-        self.project().call.poll(cx)
-    }
-}
-
 /// Runs the rounds. `C` is the future of one call.
 struct Driver<B, S, C, F> {
     connection: Connection<S, Request>,
-    calls: FuturesUnordered<Prefetched<C>>,
+    calls: Calls<C>,
     link: Arc<Link<B>>,
     keepalive: Keepalive,
     serve: F,
@@ -237,7 +218,7 @@ impl<B, S, C, F> Driver<B, S, C, F>
 where
     B: Backend,
     S: AsyncRead + AsyncWrite + Unpin,
-    C: Future<Output = ()>,
+    C: Future<Output = ()> + 'static,
     F: Fn(Arc<Link<B>>, Head, RequestBody, Responder) -> C,
 {
     fn new(socket: S, link: Arc<Link<B>>, serve: F) -> Self {
@@ -247,13 +228,14 @@ where
             ping_interval_min: options.ping_interval_min,
         };
         let local = Arc::new(LocalWaker::default());
+        let waker = Waker::from(local.clone());
         Driver {
             connection: Connection::new(socket, &of_http2),
-            calls: FuturesUnordered::new(),
+            calls: Calls::new(waker.clone()),
             keepalive: Keepalive::new(options),
             link,
             serve,
-            waker: Waker::from(local.clone()),
+            waker,
             local,
             turn_calls: 0,
             turn_starts: None,
@@ -311,6 +293,7 @@ where
             return Poll::Ready(Close::AtOnce);
         }
         self.run_calls(cx);
+        self.calls.trim();
         let written = self.connection.poll_write(cx);
         if (has_turn && !reads) || self.may_start() {
             cx.waker().wake_by_ref();
@@ -345,13 +328,9 @@ where
             if self.may_start() {
                 self.start_calls();
             }
-            while let Poll::Ready(Some(())) = self.calls.poll_next_unpin(cx) {
-                self.turn_calls += 1;
-                if self.turn_calls >= TURN_CALLS_MAX {
-                    // More calls may be ready, but these responses are written first.
-                    return cx.waker().wake_by_ref();
-                }
-            }
+            // More calls may be ready then, but these responses are written first.
+            let ends_max = TURN_CALLS_MAX.saturating_sub(self.turn_calls);
+            self.turn_calls += self.calls.poll_woken(ends_max);
             if !self.may_start() {
                 return;
             }
@@ -378,8 +357,8 @@ where
             self.turn_starts = self.turn_starts.map(|calls| calls + 1);
             match request {
                 Request::Call(head) => {
-                    let call = (self.serve)(self.link.clone(), head, body, responder);
-                    self.calls.push(Prefetched { call });
+                    let call = || (self.serve)(self.link.clone(), head, body, responder);
+                    self.turn_calls += usize::from(self.calls.start(call));
                 }
                 Request::Rejected(rejection) => outbound::reject(responder, &rejection),
                 Request::Web(Err(reason)) => responder.reset(reason),

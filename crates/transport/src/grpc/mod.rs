@@ -12,6 +12,7 @@
 //! connection use is limited ([`budget`]).
 
 mod budget;
+mod calls;
 mod connection;
 mod dispatch;
 mod duplex;
