@@ -302,7 +302,8 @@ mod tests {
         assert!(!caller.count_version(&versions, Some(b"\xff"), true));
         let counted = |name: &str| {
             let counters = versions.get(name);
-            (counters.unary.get(), counters.stream.get())
+            let [(_, stream), (_, unary)] = counters.sums();
+            (unary, stream)
         };
         assert_eq!(counted("3.7"), (1, 1));
         assert_eq!(counted("unknown"), (1, 0));

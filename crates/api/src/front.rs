@@ -94,7 +94,7 @@ impl<B: Backend> Front<B> {
             audit: inner.audit.as_ref(),
             sampler: inner.sampler.as_ref(),
         };
-        Record::new(&inner.metrics, method, &inner.slow, observers)
+        Record::new(inner.metrics.tally(), method, &inner.slow, observers)
     }
 
     pub(crate) fn slow_log(&self) -> &SlowLog {

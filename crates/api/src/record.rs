@@ -8,7 +8,7 @@
 
 use crate::activity::Activity;
 use crate::audit::{Audit, Audited, revision_of};
-use crate::metrics::{CallMetrics, MethodCounters};
+use crate::metrics::{MethodCounters, Tally};
 use crate::slow::{Described, SlowLog};
 use crate::trace::Sampler;
 use crate::{Backend, Call, Kind, Method, SampledCall, StepTimes, TracedCall};
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 /// The record of a call.
 #[derive(Debug)]
 pub struct Record<'a> {
-    metrics: &'a CallMetrics,
+    metrics: &'a Tally,
     counters: &'a MethodCounters,
     is_unary: bool,
     slow: &'a SlowLog,
@@ -76,7 +76,7 @@ enum State {
 
 impl<'a> Record<'a> {
     pub(crate) fn new(
-        metrics: &'a CallMetrics,
+        metrics: &'a Tally,
         method: Method,
         slow: &'a SlowLog,
         observers: Observers<'a>,

@@ -114,6 +114,15 @@ impl Histogram {
         self.sum_nano.fetch_add(took, Ordering::Relaxed);
     }
 
+    /// Adds the observations of a histogram with the same bounds.
+    pub fn add(&self, other: &Histogram) {
+        debug_assert_eq!(self.bounds, other.bounds);
+        let counts = self.counts.iter().zip(&other.counts);
+        for (sum, part) in counts.chain([(&self.sum_nano, &other.sum_nano)]) {
+            sum.fetch_add(part.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
+    }
+
     /// For each bound the number of observations at or below it, and the total number.
     #[must_use]
     pub fn cumulative(&self) -> (Vec<(f64, u64)>, u64) {

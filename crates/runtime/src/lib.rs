@@ -44,7 +44,7 @@ mod write;
 
 pub use data_dir::{StartError, has_log};
 pub use disk::{raise_descriptor_limit, remove_large_file};
-pub use metrics::{DiskMetrics, Metrics, Timer};
+pub use metrics::{DiskMetrics, Metrics, ReadMetrics, Timer};
 pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, start};
 pub use options::Options;
 pub use peers::{

@@ -9,6 +9,7 @@ use tenet_base::counters::{Counter, Gauge, Histogram, doubling};
 use tenet_member::{AppliedOperations, OPERATIONS_COUNT};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::TxnResponse;
+use thread_local::ThreadLocal;
 
 // The bounds of the histograms, as in etcd.
 static DISK_SECONDS: [f64; 14] = doubling(0.001);
@@ -84,6 +85,28 @@ impl Outcomes {
     }
 }
 
+/// The metrics of reads outside the log. [`tenet_state::Counts`] has the others.
+#[derive(Debug)]
+#[repr(align(128))] // Those of two threads never share a cache line.
+pub struct ReadMetrics {
+    /// Reads of keys and ranges.
+    pub ranges: Counter,
+    /// Transactions with more than one range.
+    pub txns: Counter,
+    /// Their durations, without the wait for a leader's confirmation.
+    pub durations: Outcomes,
+}
+
+impl Default for ReadMetrics {
+    fn default() -> Self {
+        ReadMetrics {
+            ranges: Counter::new(),
+            txns: Counter::new(),
+            durations: Outcomes::new(&WORK_SECONDS),
+        }
+    }
+}
+
 /// The metrics of compactions.
 #[derive(Debug)]
 pub struct CompactionMetrics {
@@ -117,12 +140,8 @@ impl CompactionMetrics {
 pub struct Metrics {
     /// The disk.
     pub disk: Arc<DiskMetrics>,
-    /// Reads of keys and ranges outside the log. [`tenet_state::Counts`] has the others.
-    pub ranges: Counter,
-    /// Transactions outside the log with more than one range.
-    pub read_txns: Counter,
-    /// Durations of reads outside the log, without the wait for a leader's confirmation.
-    pub range: Outcomes,
+    /// Each thread counts its own reads, or the counters would move between the cores for every get.
+    reads: ThreadLocal<ReadMetrics>,
     /// Proposals that were rejected or timed out.
     pub proposals_failed: Counter,
     /// Batches of entries whose apply was slow.
@@ -161,18 +180,38 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    /// The sum of the reads of all threads.
+    pub fn reads(&self) -> ReadMetrics {
+        let sum = ReadMetrics::default();
+        for part in &self.reads {
+            sum.ranges.add(part.ranges.get());
+            sum.txns.add(part.txns.get());
+            for (sum, part) in sum.durations.0.iter().zip(&part.durations.0) {
+                sum.0.add(&part.0);
+            }
+        }
+        sum
+    }
+
     /// Records a read that has begun at `begin`.
     pub(crate) fn read(&self, succeeded: bool, begin: Instant) {
-        self.ranges.add(1);
-        self.range.record(succeeded, begin.elapsed());
+        let own = self.reads.get_or_default();
+        own.ranges.add(1);
+        own.durations.record(succeeded, begin.elapsed());
+    }
+
+    /// Counts a read in chunks, whose duration depends on its client.
+    pub(crate) fn read_stream(&self) {
+        self.reads.get_or_default().ranges.add(1);
     }
 
     /// Records a transaction that only reads.
     pub(crate) fn read_txn(&self, result: &Result<TxnResponse, ApiError>, begin: Instant) {
         let ranges = result.as_ref().map_or(1, |done| done.responses.len());
-        self.ranges.add(ranges as u64);
-        self.read_txns.add(u64::from(ranges > 1));
-        self.range.record(result.is_ok(), begin.elapsed());
+        let own = self.reads.get_or_default();
+        own.ranges.add(ranges as u64);
+        own.txns.add(u64::from(ranges > 1));
+        own.durations.record(result.is_ok(), begin.elapsed());
     }
 
     /// Records the durations of the requests that one call of the applier has applied.
@@ -192,9 +231,7 @@ impl Default for Metrics {
     fn default() -> Self {
         Metrics {
             disk: Arc::default(),
-            ranges: Counter::new(),
-            read_txns: Counter::new(),
-            range: Outcomes::new(&WORK_SECONDS),
+            reads: ThreadLocal::new(),
             proposals_failed: Counter::new(),
             slow_applies: Counter::new(),
             apply: (0..OPERATIONS_COUNT)
@@ -220,5 +257,31 @@ impl Default for Metrics {
             scrubbed_bytes: Counter::new(),
             damages_found: Counter::new(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reads_of_all_threads_are_added_up() {
+        let (metrics, begin) = (Metrics::default(), Instant::now());
+        let two_ranges = Ok(TxnResponse {
+            responses: vec![Default::default(); 2],
+            ..TxnResponse::default()
+        });
+        let count = || {
+            metrics.read(false, begin);
+            metrics.read_stream();
+            metrics.read_txn(&two_ranges, begin);
+        };
+        count();
+        std::thread::scope(|scope| drop(scope.spawn(count)));
+        let sum = metrics.reads();
+        assert_eq!((sum.ranges.get(), sum.txns.get()), (8, 2));
+        let histograms = sum.durations.histograms();
+        let counts = Vec::from_iter(histograms.map(|(_, one)| one.cumulative().1));
+        assert_eq!(counts, [2, 2]);
     }
 }

@@ -1,6 +1,7 @@
 //! The metrics of calls: those of go-grpc-middleware, and those that etcd adds.
 //!
-//! The counters of two methods never share a cache line.
+//! A call changes a dozen counters. Each thread has its own, which a scrape adds up: shared ones would move
+//! between the caches of the cores for every call.
 
 use super::Page;
 use crate::{Description, Method, StepTimes, code_name};
@@ -10,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::counters::{Counter, Histogram, doubling};
 use tenet_base::limits;
+use thread_local::ThreadLocal;
 
 /// The bounds of `grpc_server_handling_seconds`, in seconds.
 const HANDLING_SECONDS: &[f64] = &[
@@ -28,6 +30,16 @@ const CODES: usize = 17;
 /// The metrics of all calls.
 #[derive(Debug)]
 pub struct CallMetrics {
+    tallies: ThreadLocal<Tally>,
+    is_extensive: bool,
+    /// Calls by `client-api-version`.
+    pub client_versions: ClientVersions,
+}
+
+/// The counters of the calls that began on one thread, or their sum.
+#[derive(Debug)]
+#[repr(align(128))] // Those of two threads never share a cache line.
+pub(crate) struct Tally {
     methods: Vec<MethodCounters>,
     /// Transactions that only read.
     read_txns: RequestSeconds,
@@ -35,15 +47,12 @@ pub struct CallMetrics {
     pub received_bytes: Counter,
     /// Bytes of encoded responses, before compression.
     pub sent_bytes: Counter,
-    /// Calls by `client-api-version`.
-    pub client_versions: ClientVersions,
-    pub(crate) steps: StepSeconds,
+    pub steps: StepSeconds,
 }
 
 /// The counters of one method.
 #[derive(Debug)]
-#[repr(align(128))] // Two methods never share a cache line.
-pub struct MethodCounters {
+pub(crate) struct MethodCounters {
     /// Started calls.
     pub started: Counter,
     /// Received messages.
@@ -56,6 +65,33 @@ pub struct MethodCounters {
     pub seconds: Option<Histogram>,
     /// The durations of unary calls until the result is known.
     requests: RequestSeconds,
+}
+
+impl MethodCounters {
+    fn new(is_extensive: bool) -> MethodCounters {
+        MethodCounters {
+            started: Counter::new(),
+            received: Counter::new(),
+            sent: Counter::new(),
+            handled: [const { Counter::new() }; CODES],
+            seconds: is_extensive.then(|| Histogram::new(HANDLING_SECONDS)),
+            requests: RequestSeconds::new(),
+        }
+    }
+
+    fn add(&self, other: &MethodCounters) {
+        // Ends are read before starts, so that the sum has no call that ended without one.
+        for (sum, part) in self.handled.iter().zip(&other.handled) {
+            sum.add(part.get());
+        }
+        self.sent.add(other.sent.get());
+        self.received.add(other.received.get());
+        self.started.add(other.started.get());
+        if let (Some(sum), Some(part)) = (&self.seconds, &other.seconds) {
+            sum.add(part);
+        }
+        self.requests.add(&other.requests);
+    }
 }
 
 /// The durations of requests, by whether they succeeded.
@@ -80,6 +116,11 @@ impl RequestSeconds {
             &self.failed
         };
         histogram.record(took.as_secs_f64());
+    }
+
+    fn add(&self, other: &RequestSeconds) {
+        self.failed.add(&other.failed);
+        self.succeeded.add(&other.succeeded);
     }
 
     fn collect(&self, page: &mut Page, request: &str) {
@@ -122,26 +163,52 @@ impl CallMetrics {
     /// Creates the metrics. `extensive` adds a histogram of durations.
     #[must_use]
     pub fn new(extensive: bool) -> CallMetrics {
-        let counters = |_| MethodCounters {
-            started: Counter::new(),
-            received: Counter::new(),
-            sent: Counter::new(),
-            handled: [const { Counter::new() }; CODES],
-            seconds: extensive.then(|| Histogram::new(HANDLING_SECONDS)),
-            requests: RequestSeconds::new(),
-        };
         CallMetrics {
-            methods: Method::all().map(counters).collect(),
+            tallies: ThreadLocal::new(),
+            is_extensive: extensive,
+            client_versions: ClientVersions::default(),
+        }
+    }
+
+    /// The counters for a call that begins on this thread. It may use them on any other.
+    #[inline]
+    pub(crate) fn tally(&self) -> &Tally {
+        self.tallies.get_or(|| Tally::new(self.is_extensive))
+    }
+
+    /// Writes the metrics to the page.
+    pub fn collect(&self, page: &mut Page) {
+        let sum = Tally::new(self.is_extensive);
+        self.tallies.iter().for_each(|tally| sum.add(tally));
+        sum.collect(&self.client_versions, page);
+    }
+}
+
+impl Tally {
+    fn new(is_extensive: bool) -> Tally {
+        Tally {
+            methods: Vec::from_iter(Method::all().map(|_| MethodCounters::new(is_extensive))),
             read_txns: RequestSeconds::new(),
             received_bytes: Counter::new(),
             sent_bytes: Counter::new(),
-            client_versions: ClientVersions::default(),
             steps: StepSeconds::new(),
         }
     }
 
+    fn add(&self, other: &Tally) {
+        for (sum, part) in self.methods.iter().zip(&other.methods) {
+            sum.add(part);
+        }
+        self.read_txns.add(&other.read_txns);
+        self.received_bytes.add(other.received_bytes.get());
+        self.sent_bytes.add(other.sent_bytes.get());
+        for (sum, part) in self.steps.0.iter().zip(&other.steps.0) {
+            sum.add(part);
+        }
+    }
+
     /// The counters of a method.
-    pub fn method(&self, method: Method) -> &MethodCounters {
+    pub(crate) fn method(&self, method: Method) -> &MethodCounters {
         &self.methods[method as usize]
     }
 
@@ -158,8 +225,7 @@ impl CallMetrics {
         }
     }
 
-    /// Writes the metrics to the page.
-    pub fn collect(&self, page: &mut Page) {
+    fn collect(&self, client_versions: &ClientVersions, page: &mut Page) {
         page.counter(
             "etcd_network_client_grpc_received_bytes_total",
             "Bytes of decoded requests from clients.",
@@ -170,7 +236,7 @@ impl CallMetrics {
             "Bytes of responses to clients before compression.",
             self.sent_bytes.get(),
         );
-        self.client_versions.collect(page);
+        client_versions.collect(page);
         for ((_, row), counters) in Method::all().zip(&self.methods) {
             if let Some(request) = request_type(row) {
                 counters.requests.collect(page, &request);
@@ -269,20 +335,27 @@ pub struct ClientVersions {
 
 /// The counters of one version.
 #[derive(Debug, Default)]
-pub struct VersionCounters {
-    /// Unary calls.
-    pub unary: Counter,
-    /// All other calls.
-    pub stream: Counter,
+pub struct VersionCounters(ThreadLocal<CallsByKind>);
+
+#[derive(Debug, Default)]
+#[repr(align(128))] // Those of two threads never share a cache line.
+struct CallsByKind {
+    unary: Counter,
+    stream: Counter,
 }
 
 impl VersionCounters {
+    #[inline]
     pub(crate) fn count(&self, is_unary: bool) {
-        if is_unary {
-            self.unary.add(1)
-        } else {
-            self.stream.add(1)
-        }
+        let own = self.0.get_or_default();
+        if is_unary { &own.unary } else { &own.stream }.add(1);
+    }
+
+    /// The calls of all threads, by their label.
+    pub(crate) fn sums(&self) -> [(&'static str, u64); 2] {
+        let stream = self.0.iter().map(|one| one.stream.get()).sum();
+        let unary = self.0.iter().map(|one| one.unary.get()).sum();
+        [("stream", stream), ("unary", unary)]
     }
 }
 
@@ -320,10 +393,10 @@ impl ClientVersions {
         let name = "etcd_server_client_requests_total";
         let mut rows = page.counters(name, "Calls by the API version of the client.");
         for (version, counters) in versions {
-            for (kind, counter) in [("stream", &counters.stream), ("unary", &counters.unary)] {
-                if counter.get() > 0 {
+            for (kind, count) in counters.sums() {
+                if count > 0 {
                     let labels = [("client_api_version", version.as_str()), ("type", kind)];
-                    rows.row(&labels, counter.get() as f64);
+                    rows.row(&labels, count as f64);
                 }
             }
         }
@@ -354,12 +427,50 @@ mod tests {
     }
 
     #[test]
+    fn a_scrape_is_the_same_whether_one_thread_or_several_have_counted() {
+        fn count(metrics: &CallMetrics, number: u32) {
+            let (tally, took) = (metrics.tally(), Duration::from_millis(1 << number));
+            let (counters, amount) = (tally.method(Method::KvTxn), u64::from(number));
+            counters.started.add(amount);
+            counters.received.add(2 * amount);
+            counters.sent.add(3 * amount);
+            counters.handled[1].add(4 * amount);
+            tally.received_bytes.add(5 * amount);
+            tally.sent_bytes.add(6 * amount);
+            counters.seconds.as_ref().unwrap().record(0.5);
+            for (only_reads, succeeded) in [(false, false), (false, true), (true, true)] {
+                tally.requests(counters, only_reads).record(succeeded, took);
+            }
+            let [propose, commit, apply] = [took, 2 * took, 3 * took];
+            tally.steps.record(&StepTimes {
+                propose,
+                commit,
+                apply,
+            });
+            metrics.client_versions.get("3.7").count(number > 1);
+        }
+        let (alone, shared) = (CallMetrics::new(true), CallMetrics::new(true));
+        (1..=3).for_each(|number| count(&alone, number));
+        let mut expected = Page::new();
+        alone.tally().collect(&alone.client_versions, &mut expected);
+        // A thread that has ended leaves its counters to the next.
+        count(&shared, 2);
+        for number in [1, 3] {
+            std::thread::scope(|scope| scope.spawn(|| count(&shared, number)).join()).unwrap();
+        }
+        assert!(shared.tallies.iter().count() > 1);
+        let mut page = Page::new();
+        shared.collect(&mut page);
+        assert_eq!(page.print(), expected.print());
+    }
+
+    #[test]
     fn client_versions_are_counted_apart_up_to_a_limit() {
         let versions = ClientVersions::default();
         for n in 0..limits::CLIENT_VERSIONS_MAX + 10 {
-            versions.get(&n.to_string()).unary.add(1);
+            versions.get(&n.to_string()).count(true);
         }
-        versions.get("0").stream.add(1);
+        versions.get("0").count(false);
         let mut page = Page::new();
         versions.collect(&mut page);
         let text = page.print();

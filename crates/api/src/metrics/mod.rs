@@ -10,7 +10,8 @@ mod page;
 use std::fmt;
 use std::sync::Arc;
 
-pub use calls::{CallMetrics, ClientVersions, MethodCounters, VersionCounters};
+pub use calls::{CallMetrics, ClientVersions, VersionCounters};
+pub(crate) use calls::{MethodCounters, Tally};
 pub use page::{Page, Rows};
 
 /// A function that writes metrics to a page.

@@ -62,7 +62,7 @@ pub(super) fn collect(metrics: &Metrics, page: &mut Page) {
 
 /// Writes the histograms that are split by the result. A series appears once it has counted.
 fn collect_requests(metrics: &Metrics, page: &mut Page) {
-    for (success, histogram) in metrics.range.histograms() {
+    for (success, histogram) in metrics.reads().durations.histograms() {
         if histogram.cumulative().1 > 0 {
             let name = "etcd_server_range_duration_seconds";
             let help = "Duration of a read of keys, after a leader was confirmed.";

@@ -175,7 +175,7 @@ fn collect_state(node: &Node, page: &mut Page, local: MemberId) {
 fn collect_counts(node: &Node, page: &mut Page) {
     let metrics = node.metrics();
     let view = node.views().load();
-    let applied = view.counts;
+    let (applied, reads) = (view.counts, metrics.reads());
     let dropped = view
         .keys(tenet_state::Authorized::internal())
         .dropped_revisions();
@@ -193,12 +193,12 @@ fn collect_counts(node: &Node, page: &mut Page) {
         (
             "etcd_mvcc_txn_total",
             "Transactions with several operations.",
-            applied.txns + metrics.read_txns.get(),
+            applied.txns + reads.txns.get(),
         ),
         (
             "etcd_mvcc_range_total",
             "Reads of a key or range.",
-            applied.ranges + metrics.ranges.get(),
+            applied.ranges + reads.ranges.get(),
         ),
         (
             "etcd_debugging_mvcc_db_compaction_keys_total",

@@ -233,7 +233,7 @@ impl Node {
             self.read_barrier().await?;
         }
         let view = self.readable(&request, who)?;
-        self.metrics().ranges.add(1);
+        self.metrics().read_stream();
         let chunk_bytes = self.request_bytes_max();
         let (chunks, list) = if Chunks::needs_sort(&request) {
             let (sorted, list) = Box::pin(self.sorted(&view, &request)).await?;
