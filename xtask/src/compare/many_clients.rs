@@ -12,7 +12,6 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 Puts as in [steady](#steady). A server's peak is the higher of its rates with 1,000 clients on 8 connections and 4,000 on 16: with the former it may wait for the disk.
 In each round, three runs of 2 s with 16,000 clients lie between four such peaks. Each is compared with the mean of its two neighbours, since the speed of the machine changes within seconds.
-On an EPYC (Zen 5), where a put takes a third of the time, Tenet at 7755d515 kept 0.84 of its peak: its workers need more time for each call with more connections and clients.
 The other puts have a connection and a load generator of their own.
 
 ";
