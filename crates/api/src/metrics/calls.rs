@@ -80,7 +80,6 @@ impl MethodCounters {
     }
 
     fn add(&self, other: &MethodCounters) {
-        // Ends are read before starts, so that the sum has no call that ended without one.
         for (sum, part) in self.handled.iter().zip(&other.handled) {
             sum.add(part.get());
         }
@@ -180,7 +179,8 @@ impl CallMetrics {
     pub fn collect(&self, page: &mut Page) {
         let sum = Tally::new(self.is_extensive);
         self.tallies.iter().for_each(|tally| sum.add(tally));
-        sum.collect(&self.client_versions, page);
+        sum.collect(page);
+        self.client_versions.collect(page);
     }
 }
 
@@ -225,7 +225,7 @@ impl Tally {
         }
     }
 
-    fn collect(&self, client_versions: &ClientVersions, page: &mut Page) {
+    fn collect(&self, page: &mut Page) {
         page.counter(
             "etcd_network_client_grpc_received_bytes_total",
             "Bytes of decoded requests from clients.",
@@ -236,7 +236,6 @@ impl Tally {
             "Bytes of responses to clients before compression.",
             self.sent_bytes.get(),
         );
-        client_versions.collect(page);
         for ((_, row), counters) in Method::all().zip(&self.methods) {
             if let Some(request) = request_type(row) {
                 counters.requests.collect(page, &request);
@@ -452,7 +451,8 @@ mod tests {
         let (alone, shared) = (CallMetrics::new(true), CallMetrics::new(true));
         (1..=3).for_each(|number| count(&alone, number));
         let mut expected = Page::new();
-        alone.tally().collect(&alone.client_versions, &mut expected);
+        alone.tally().collect(&mut expected);
+        alone.client_versions.collect(&mut expected);
         // A thread that has ended leaves its counters to the next.
         count(&shared, 2);
         for number in [1, 3] {
