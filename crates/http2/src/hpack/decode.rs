@@ -123,13 +123,14 @@ impl Decoder {
             self.evict();
         }
         while let Some(first) = block.first() {
+            let added;
             let field = match first {
                 // Not copied: to read a value right after it was written in parts stalls a processor.
                 0x80.. => self.get(integer(&mut block, 7)?)?,
                 0x40.. => {
-                    let field = self.literal(&mut block, 6)?;
-                    self.insert(field);
-                    &{ field }
+                    added = self.literal(&mut block, 6)?;
+                    self.insert(added);
+                    &added
                 }
                 // The size may change only at the start of a block.
                 0x20.. => return None,
