@@ -468,7 +468,8 @@ pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
 pub const STORE_WRITE_BACK_BYTES: u64 = 256 * 1024;
 /// Time after which a thread in the background leaves its core, at the end of a step,
 pub const BACKGROUND_TURN_US: u64 = 150;
-/// and for how long. The system adds some tens of microseconds.
+/// and for how long. Linux adds 50 µs, which are needed: a virtual machine may take 20 µs to set the
+/// timer, and a thread whose timer has expired by then keeps its core.
 pub const BACKGROUND_PAUSE_US: u64 = 10;
 /// Records or entries of the index in one step of a pass over all keys, for a hash or a snapshot.
 pub const PASS_STEP_RECORDS: usize = 1024;

@@ -2,8 +2,6 @@
 //! in short [turns](Turn).
 
 use rustix::process::nice;
-use rustix::thread::set_current_timer_slack;
-use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{BACKGROUND_PAUSE_US, BACKGROUND_TURN_US};
 use tenet_base::long_pass::with_pauses;
@@ -68,12 +66,8 @@ impl Turn {
 
 /// Runs passes over all keys in turns.
 pub(crate) fn in_turns<T>(work: impl FnOnce() -> T) -> T {
-    // Somebody waits for the result, and Linux would add 50 µs to each pause. An error is harmless.
-    let _ = set_current_timer_slack(NonZeroU64::new(1));
     let mut turn = Turn::begin();
-    let result = with_pauses(move || turn.rest(Duration::ZERO, std::thread::sleep), work);
-    let _ = set_current_timer_slack(None);
-    result
+    with_pauses(move || turn.rest(Duration::ZERO, std::thread::sleep), work)
 }
 
 #[cfg(test)]
@@ -81,7 +75,6 @@ mod tests {
     use super::*;
     use nix::sys::resource::{UsageWho, getrusage};
     use rustix::process::getpriority_process;
-    use rustix::thread::current_timer_slack;
     use tenet_base::long_pass::end_step;
 
     #[test]
@@ -101,12 +94,12 @@ mod tests {
     }
 
     #[test]
-    fn a_pass_sleeps_between_its_turns_and_leaves_its_thread_as_it_was() {
+    fn a_pass_leaves_its_core_between_its_turns() {
         let sleeps = || {
             let usage = getrusage(UsageWho::RUSAGE_THREAD).unwrap();
             usage.voluntary_context_switches()
         };
-        let (before, slack_ns) = (sleeps(), current_timer_slack());
+        let before = sleeps();
         in_turns(|| {
             for _ in 0..200 {
                 let began = Instant::now();
@@ -114,9 +107,9 @@ mod tests {
                 end_step();
             }
         });
-        // So short a pause may be over before the thread has left its core.
-        assert!(sleeps() - before >= 10);
-        assert_eq!(current_timer_slack(), slack_ns);
+        // A pause may be over before it begins, if the host takes the core from a virtual machine.
+        let left = sleeps() - before;
+        assert!(left >= 10, "{left} of 200");
     }
 
     #[test]
