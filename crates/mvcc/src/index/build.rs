@@ -1,7 +1,7 @@
 //! Builds an index from entries in order, for recovery.
 
-use super::inner::Sep;
 use super::leaf_keys::{KeysBuilder, Piece};
+use super::seps::Sep;
 use super::{
     Child, Delta, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
     Node, Summary, Tree, filled,

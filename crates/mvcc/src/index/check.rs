@@ -1,7 +1,7 @@
 //! Checks every invariant of an index, for tests.
 
-use super::inner::SepRef;
 use super::recent::Write;
+use super::seps::SepRef;
 use super::{Child, INNER_CHILDREN_MAX, LEAF_ENTRIES_MAX, Leaf, Node, Summary, Tree};
 use tenet_store::Rev;
 

@@ -4,7 +4,8 @@
 //! That costs more than a new leaf. So once the parent of a leaf is copied, its other leaves that would soon
 //! need the same are replaced too.
 
-use super::inner::{Inner, Sep};
+use super::inner::Inner;
+use super::seps::Sep;
 use super::{Change, Child, Entry, INNER_CHILDREN_MAX, KeyPlace, Node, Path};
 use std::sync::Arc;
 use tenet_store::Rev;

@@ -2,7 +2,7 @@
 //!
 //! A put of a live key changes no count, so those that were added in place are not looked at.
 
-use super::inner::SepRef;
+use super::seps::SepRef;
 use super::span::Span;
 use super::{Child, Inner, KeyRange, Leaf, Node, Tree};
 use tenet_store::Rev;

@@ -9,9 +9,9 @@
 
 use super::copy::Split;
 use super::entries::{Entries, EntriesLayout, EntriesWriter};
-use super::inner::Sep;
 use super::leaf_keys::{Keys, KeysBuilder, KeysLayout, Piece};
 use super::recent::{Overwrite, Recent, Write};
+use super::seps::Sep;
 use super::starts::Starts;
 use super::{
     Change, Child, Delta, Entry, KeyPlace, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled,

@@ -34,6 +34,7 @@ mod path;
 mod prefetch;
 mod prune;
 mod recent;
+mod seps;
 mod span;
 mod starts;
 mod stats;

@@ -5,10 +5,12 @@
 //! other. So they are walked together, level by level, and the processor overlaps the misses.
 //! The writes then follow these paths instead of searching again.
 
-use super::{Node, Path, Tree};
+use super::{Child, Inner, Node, Path, Tree};
+use arrayvec::ArrayVec;
 use std::ops::Range;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::key_head::{HEAD_BYTES, head};
+use tenet_store::Rev;
 
 /// The most keys that are prefetched together. Their nodes must still be cached when they are written.
 pub const PREFETCH_KEYS_MAX: usize = 16;
@@ -83,15 +85,65 @@ impl Tree {
         let children = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
         // All leaves have the same depth.
         while let Node::Inner(_) = &children[0].node {
-            for ((child, key), path) in children.iter_mut().zip(keys).zip(&mut *paths) {
-                if let Node::Inner(inner) = &child.node {
-                    let turn = inner.seps.guess_rank(key);
-                    path.push(turn);
-                    *child = &inner.children[turn];
-                    prefetch(*child);
-                }
-            }
+            descend_level(children, keys, paths);
             children.iter().for_each(|child| child.node.prefetch());
+        }
+    }
+}
+
+/// Replaces each subtree by its child for the key. Keys that need whole separators come last, so that these
+/// are loaded together too.
+#[inline(always)]
+fn descend_level(subtrees: &mut [&Child], keys: &[&[u8]], paths: &mut [Path]) {
+    let mut later = ArrayVec::<_, PREFETCH_KEYS_MAX>::new();
+    for ((subtree, key), path) in subtrees.iter_mut().zip(keys).zip(paths) {
+        let Node::Inner(inner) = &subtree.node else {
+            continue;
+        };
+        match inner.seps.guess_by_heads(key) {
+            Ok(turn) => *subtree = take_child(inner, turn, path),
+            Err(undecided) => {
+                inner.seps.prefetch_undecided(&undecided);
+                later.push((&**inner, undecided, key, subtree, path));
+            }
+        }
+    }
+    for (inner, undecided, key, subtree, path) in later.drain(..) {
+        *subtree = take_child(inner, inner.seps.decide(undecided, key, Rev::MAX), path);
+    }
+}
+
+/// Adds a turn to the path, and prefetches that child's pointer to its node.
+#[inline(always)]
+fn take_child<'a>(inner: &'a Inner, turn: usize, path: &mut Path) -> &'a Child {
+    path.push(turn);
+    let child = &inner.children[turn];
+    prefetch(child);
+    child
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A wrong path would change no result. The heads of a node do not decide within a group of these keys.
+    #[test]
+    fn a_prefetched_path_is_the_one_that_a_search_finds() {
+        let key = |number: u32| {
+            let group = char::from(b'a' + (number / 100) as u8).to_string();
+            format!("{}{:02}", group.repeat(24), number % 100).into_bytes()
+        };
+        let scrambled = Vec::from_iter((0..2_000).map(|number| key(number * 377 % 2_000)));
+        let mut tree = Tree::default();
+        for (key, main) in scrambled.iter().step_by(2).zip(2..) {
+            tree.put(key, Rev::new(main, 0), None);
+        }
+        for group in scrambled.chunks(PREFETCH_KEYS_MAX) {
+            let mut paths = tree.prefetch(group.iter().map(Vec::as_slice));
+            for key in group {
+                let searched = Path::to(&tree.root, key).map(|found| found.path);
+                assert_eq!(paths.take(key), searched, "{}", key.escape_ascii());
+            }
         }
     }
 }

@@ -9,7 +9,7 @@
 //!
 //! Nodes are rebuilt, not edited, so unchanged ones stay shared with the readers' trees.
 
-use super::inner::SepRef;
+use super::seps::SepRef;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf, Node,
     Summary, Tree,

@@ -1,8 +1,8 @@
 //! Iterates over the index in order.
 
-use super::inner::SepRef;
 use super::leaf_keys::Keys;
 use super::recent::RECENT_BYTES;
+use super::seps::SepRef;
 use super::span::Span;
 use super::{Child, Delta, Entry, Inner, KeyRange, Leaf, Node, Tree};
 use std::ops::{ControlFlow, Range};
