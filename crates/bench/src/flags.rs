@@ -49,7 +49,7 @@ pub(crate) static KEY_FORM: Flag = Flag::new(
     "key-form",
     Kind::Choice(&KeyForm::NAMES),
     "numbers",
-    "What follows the prefix: numbers, names of pods as in Kubernetes, or random ids.",
+    "What follows the prefix: numbers, names of pods as in Kubernetes (12 in a workload, or 120 replicas), or random ids.",
 );
 pub(crate) static KEY_SPACE: Flag = Flag::new(
     "key-space-size",

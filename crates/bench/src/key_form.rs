@@ -4,14 +4,12 @@
 
 use crate::key::split_mix;
 
-const PODS_PER_WORKLOAD: u64 = 12;
 /// The workloads of each namespace, in order.
 const WORKLOADS: &[&str] = &[
     "api", "billing", "cache", "cart", "checkout", "frontend", "gateway", "indexer", "ingest",
     "mailer", "metrics", "orders", "payments", "queue", "reports", "search", "sessions", "storage",
     "web", "worker",
 ];
-const PODS_PER_NAMESPACE: u64 = PODS_PER_WORKLOAD * WORKLOADS.len() as u64;
 /// A name with the longest workload and the shortest hash, without the digits of its namespace.
 const SHORTEST_POD: &str = "team-/checkout-h-xxxxx";
 const POD_SUFFIX_BYTES: usize = 5;
@@ -25,13 +23,20 @@ pub(crate) enum KeyForm {
     Numbers,
     /// `team-05/cache-7d9f8b6c4-xk2lp`: neighbours have most bytes in common.
     Pods,
+    /// The same with so many pods in a workload that most leaves of an index end within one.
+    Replicas,
     /// `01234e1f07c39ab5`: neighbours have few bytes in common, as with UUIDs and hashes.
     Ids,
 }
 
 impl KeyForm {
-    const ALL: [KeyForm; 3] = [KeyForm::Numbers, KeyForm::Pods, KeyForm::Ids];
-    pub(crate) const NAMES: [&str; 3] = ["numbers", "pods", "ids"];
+    const ALL: [KeyForm; 4] = [
+        KeyForm::Numbers,
+        KeyForm::Pods,
+        KeyForm::Replicas,
+        KeyForm::Ids,
+    ];
+    pub(crate) const NAMES: [&str; 4] = ["numbers", "pods", "replicas", "ids"];
 
     pub(crate) fn named(name: &str) -> Option<KeyForm> {
         KeyForm::ALL.into_iter().find(|form| form.name() == name)
@@ -45,7 +50,8 @@ impl KeyForm {
     pub(crate) fn bytes_min(self, last: u64) -> usize {
         match self {
             KeyForm::Numbers | KeyForm::Ids => decimal_digits(last),
-            KeyForm::Pods => SHORTEST_POD.len() + decimal_digits(last / PODS_PER_NAMESPACE),
+            KeyForm::Pods => SHORTEST_POD.len() + decimal_digits(Pods::FEW.namespace(last)),
+            KeyForm::Replicas => SHORTEST_POD.len() + decimal_digits(Pods::MANY.namespace(last)),
         }
     }
 
@@ -58,19 +64,49 @@ impl KeyForm {
                 put_decimal(out, number, decimal_digits(last));
                 fill(out, end, b"0123456789abcdef", number);
             }
-            KeyForm::Pods => {
-                let (workload, pod) = (number / PODS_PER_WORKLOAD, number % PODS_PER_WORKLOAD);
-                let digits = decimal_digits(last / PODS_PER_NAMESPACE);
-                out.extend_from_slice(b"team-");
-                put_decimal(out, number / PODS_PER_NAMESPACE, digits);
-                out.push(b'/');
-                out.extend_from_slice(WORKLOADS[workload as usize % WORKLOADS.len()].as_bytes());
-                out.push(b'-');
-                fill(out, end - POD_SUFFIX_BYTES - 1, LETTERS, workload);
-                out.extend([b'-', LETTERS[(2 * pod + split_mix(number) % 2) as usize]]);
-                fill(out, end, LETTERS, !number);
-            }
+            KeyForm::Pods => Pods::FEW.write((number, last), end, out),
+            KeyForm::Replicas => Pods::MANY.write((number, last), end, out),
         }
+    }
+}
+
+/// The pods of each workload.
+struct Pods {
+    /// So many of them begin their suffix with the same letter.
+    per_letter: u64,
+}
+
+impl Pods {
+    const FEW: Pods = Pods { per_letter: 1 };
+    const MANY: Pods = Pods { per_letter: 10 };
+    /// The different letters with which their suffixes begin.
+    const FIRST_LETTERS: u64 = 12;
+
+    fn workload(&self, number: u64) -> u64 {
+        number / self.per_letter / Pods::FIRST_LETTERS
+    }
+
+    fn namespace(&self, number: u64) -> u64 {
+        self.workload(number) / WORKLOADS.len() as u64
+    }
+
+    /// Appends a name up to the length `end`.
+    fn write(&self, (number, last): (u64, u64), end: usize, out: &mut Vec<u8>) {
+        let workload = self.workload(number);
+        let digits = decimal_digits(self.namespace(last));
+        out.extend_from_slice(b"team-");
+        put_decimal(out, self.namespace(number), digits);
+        out.push(b'/');
+        out.extend_from_slice(WORKLOADS[workload as usize % WORKLOADS.len()].as_bytes());
+        out.push(b'-');
+        fill(out, end - POD_SUFFIX_BYTES - 1, LETTERS, workload);
+        let letter = |nth: u64, seed| LETTERS[(2 * nth + split_mix(seed) % 2) as usize];
+        let group = number / self.per_letter;
+        out.extend([b'-', letter(group % Pods::FIRST_LETTERS, group)]);
+        if self.per_letter > 1 {
+            out.push(letter(number % self.per_letter, number));
+        }
+        fill(out, end, LETTERS, !number);
     }
 }
 
@@ -107,10 +143,10 @@ mod tests {
             .into_iter()
             .flat_map(|name| [(name, 0), (name, 21)])
         {
-            let (form, last) = (KeyForm::named(name).unwrap(), 2_400);
+            let (form, last) = (KeyForm::named(name).unwrap(), 5_000);
             let (bytes, mut all) = (form.bytes_min(last) + more, Vec::new());
             (0..=last).for_each(|number| form.write((number, last), bytes, &mut all));
-            assert_eq!(all.len(), 2_401 * bytes);
+            assert_eq!(all.len(), 5_001 * bytes);
             assert!(
                 all.chunks(bytes).is_sorted_by(|one, next| one < next),
                 "{name}"
