@@ -14,7 +14,7 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 1,000 clients create a million keys with values of 8 bytes on one member, in random order but for the ascending ones. After a clean stop and a cold start they send Kubernetes' transaction for random keys, for 2 s.
-Numbers have 24 bytes. The other forms have 64, and are generated too: pods are named as in Kubernetes, with 12 in a workload and 240 in a namespace, and ids end with 43 random hexadecimal digits.
+Numbers have 24 bytes. The other forms have 64, and are generated too: pods are named as in Kubernetes, with 12 in a workload and 20 workloads in a namespace, replicas the same with 120 in a workload, and ids end with 43 random hexadecimal digits.
 The applier's time is measured as in [threads](#threads), without the slow disk. The memory is taken before the transactions.
 etcd creates only pods, and only 50,000, which is to its advantage.
 The rows with watches each have a new server, and put random ones of 100,000 pods for 2 s. Exactly one watch sees each put.
@@ -26,8 +26,9 @@ const LOAD: &str = "--prefix /registry/pods/ --val-size 8 --conns 8 --clients 10
 /// The name of a form, its flags, and the order in which its keys are created.
 type Form = (&'static str, &'static str, &'static str);
 
-const FORMS: [Form; 4] = [
+const FORMS: [Form; 5] = [
     ("pods", "--key-form pods --key-size 64", "shuffled"),
+    ("replicas", "--key-form replicas --key-size 64", "shuffled"),
     ("ids", "--key-form ids --key-size 64", "shuffled"),
     ("numbers", "--key-size 24", "shuffled"),
     ("ascending numbers", "--key-size 24", "sequential"),
