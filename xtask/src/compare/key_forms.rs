@@ -81,8 +81,6 @@ fn measure(
     let put = format!("put {load} --order {order} --total {keys}");
     let mut created = once_by_thread(slice::from_ref(&server), bench, &put, 1.0)?;
     bench.client(&server, &format!("put {FIRST_KEY} first"))?;
-    // A member that is stopped during a flush makes no last one, and its start replays the log.
-    bench.settle();
     let mut started = start_again(&mut server, bench, End::Stop)?;
     bench.settle();
     // It has too few keys for a comparison of these.

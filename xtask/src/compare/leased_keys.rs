@@ -58,7 +58,6 @@ fn add_keys(mut server: Server, bench: &Bench, keys: u64) -> Result<Vec<Measured
     let plain = puts(&server, bench, "new key without a lease", &put)?;
     // Last, since a start leaves free space in all leaves of the index, which makes the next puts cheaper.
     bench.client(&server, &format!("put {FIRST_KEY} first"))?;
-    bench.settle();
     let mut findings = start_again(&mut server, bench, End::Stop)?;
     // With so few keys, it would be mostly the buffers for the clients.
     if server.kind != Kind::Etcd {

@@ -94,7 +94,6 @@ pub(super) fn store(
         "all keys written, then as many overwritten",
         write_twice(&server, bench, &space)?,
     )];
-    bench.settle();
     measured.push(found(
         "start after a clean stop, files not in memory",
         start_again(&mut server, bench, End::Stop)?,
@@ -225,6 +224,10 @@ pub(super) fn start_again(server: &mut Server, bench: &Bench, how: End) -> Resul
         let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
         Ok(answer["kvs"][0].clone())
     };
+    if matches!(how, End::Stop) {
+        // A member that is stopped during a flush makes no last one, and its start replays the log.
+        bench.settle();
+    }
     let before = read(server)?;
     server.end(how);
     forget_files()?;
