@@ -18,7 +18,7 @@
 //!
 //! A hash is computed from the checksums of the records, so no value is read.
 
-use crate::index::{Entry, LEAF_ENTRIES_MAX, Leaves, Tree};
+use crate::index::{Entry, LEAF_ENTRIES_FULL, Leaves, Tree};
 use crate::record;
 use crate::record::named;
 use crate::request::KvHash;
@@ -89,7 +89,7 @@ impl VisibleRecords {
             records: RecordSet::default(),
             any: false,
         };
-        for leaf in in_steps(Leaves::new(tree), PASS_STEP_RECORDS / LEAF_ENTRIES_MAX) {
+        for leaf in in_steps(Leaves::new(tree), PASS_STEP_RECORDS / LEAF_ENTRIES_FULL) {
             leaf.for_each(|_, entry, head| {
                 if head {
                     visible.settle();

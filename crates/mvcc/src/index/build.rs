@@ -3,7 +3,7 @@
 use super::leaf_keys::{KeysBuilder, Piece};
 use super::seps::Sep;
 use super::{
-    Child, Delta, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf,
+    Child, Delta, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_FULL, LEAF_KEY_BYTES_MAX, Leaf,
     Node, Summary, Tree, filled,
 };
 use tenet_base::key_head::common_len;
@@ -35,9 +35,9 @@ impl Builder {
     pub(crate) fn push_delta(&mut self, key: Delta<'_>, entry: Entry) {
         key.apply(&mut self.last_key);
         let is_new = !key.suffix.is_empty();
-        let is_full = self.entries.len() >= filled(LEAF_ENTRIES_MAX)
+        let is_full = self.entries.len() >= filled(LEAF_ENTRIES_FULL)
             || self.keys.keys().byte_len() + key.suffix.len() > LEAF_KEY_BYTES_MAX;
-        if (is_full && is_new) || !(1..LEAF_ENTRIES_MAX).contains(&self.entries.len()) {
+        if (is_full && is_new) || !(1..LEAF_ENTRIES_FULL).contains(&self.entries.len()) {
             self.begin_leaf(key, entry.rev());
         } else if is_new {
             self.keys.push(key);

@@ -75,12 +75,12 @@ pub(super) fn write(
     (change, split)
 }
 
-/// Replaces the leaves that have little space left for writes in place. Those that are nearly full are split,
-/// as long as their parent need not be.
+/// Replaces the leaves that have little space left for writes in place. Those that are too large are split, or left
+/// as they are if their parent would have to be split too.
 fn replace_used_leaves(parent: &mut Inner) {
     for child in &parent.children {
         if let Node::Leaf(leaf) = &child.node
-            && leaf.is_nearly_used_up()
+            && leaf.recent().is_mostly_used()
         {
             leaf.prefetch();
         }
@@ -90,11 +90,15 @@ fn replace_used_leaves(parent: &mut Inner) {
         let has_space = parent.children.len() < INNER_CHILDREN_MAX;
         let child = &mut parent.children[at];
         let leaf = match &mut child.node {
-            Node::Leaf(leaf) if leaf.is_nearly_used_up() => leaf,
+            Node::Leaf(leaf) if leaf.recent().is_mostly_used() => leaf,
             _ => continue,
         };
+        let splits = leaf.is_too_large();
+        if splits && !has_space {
+            continue;
+        }
         let old = std::mem::replace(leaf, leaf.as_of(Rev::MAX).into_owned());
-        if has_space && leaf.is_nearly_full() {
+        if splits {
             let (sep, right) = leaf.split_off(old.was_appended_to());
             child.summarize();
             parent.insert(at, &sep, right);

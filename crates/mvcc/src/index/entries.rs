@@ -243,7 +243,7 @@ impl<'a> Entries<'a> {
 
     /// The key numbers of all entries.
     #[inline]
-    pub(super) fn keys(self) -> impl Iterator<Item = u16> {
+    pub(super) fn keys(self) -> impl ExactSizeIterator<Item = u16> {
         (0..self.len()).map(move |at| self.key(at))
     }
 }

@@ -14,16 +14,14 @@ use super::recent::{Overwrite, Recent, Write};
 use super::seps::Sep;
 use super::starts::Starts;
 use super::{
-    Change, Child, Delta, Entry, KeyPlace, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Summary, filled,
+    Change, Child, Delta, Entry, KeyPlace, LEAF_ENTRIES_FULL, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX,
+    Summary, filled,
 };
 use std::ops::Range;
 use tenet_base::cache_lines::{prefetch, prefetch_start};
 use tenet_base::search::partition_point;
 use tenet_store::Rev;
 use triomphe::{Arc, HeaderSlice};
-
-/// With so many entries and recent writes a leaf may be split early. A start and keys in order leave fewer.
-const NEARLY_FULL_ENTRIES: usize = LEAF_ENTRIES_MAX - LEAF_ENTRIES_MAX / 16;
 
 /// A shared pointer to a leaf: its header, then the bytes of its keys and of its entries.
 #[derive(Clone, Debug)]
@@ -272,20 +270,10 @@ impl Leaf {
         }
     }
 
+    /// Whether a copy of it should be split, for the writer.
     pub(super) fn is_too_large(&self) -> bool {
-        let len = self.entries().len();
-        len > LEAF_ENTRIES_MAX || (self.keys().byte_len() > LEAF_KEY_BYTES_MAX && len > 1)
-    }
-
-    /// Whether a few more writes would make it too large.
-    pub(super) fn is_nearly_full(&self) -> bool {
-        self.len() >= NEARLY_FULL_ENTRIES || self.is_too_large()
-    }
-
-    /// Whether it is being written in place, and has little space left for that.
-    #[inline]
-    pub(super) fn is_nearly_used_up(&self) -> bool {
-        self.recent().is_mostly_used() || (self.recent().len() > 0 && self.is_nearly_full())
+        let len = self.len();
+        len > LEAF_ENTRIES_FULL || (self.keys().byte_len() > LEAF_KEY_BYTES_MAX && len > 1)
     }
 
     /// Whether its last write in place was a new key behind those of its entries.
@@ -332,7 +320,7 @@ impl Leaf {
         let len = entries.len();
         let is_border = |at: &usize| entries.key(at - 1) != entries.key(*at);
         let (wanted, leeway) = match came_last && is_border(&(len - 1)) {
-            true => (filled(LEAF_ENTRIES_MAX).min(len - 1), 0),
+            true => (filled(LEAF_ENTRIES_FULL).min(len - 1), 0),
             false => (len / 2, len / 8),
         };
         let shared = |at| self.keys().shared(entries.key(at).into());

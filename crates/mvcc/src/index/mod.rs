@@ -62,10 +62,12 @@ use tenet_base::cache_lines::prefetch_start;
 use tenet_store::Rev;
 pub(crate) use visit::{Leaves, WholeLeaf};
 
-/// Maximum entries of a leaf. Larger leaves cost more to copy, smaller ones more to find. Unit
-/// tests use small nodes, so that small histories make deep trees; integration tests use the real
+/// A write splits a leaf that it leaves with more entries. Larger leaves cost more to copy, smaller ones more
+/// to find. Unit tests use small nodes, so that small histories make deep trees; integration tests use the real
 /// size.
-pub(crate) const LEAF_ENTRIES_MAX: usize = if cfg!(test) { 8 } else { 64 };
+pub(crate) const LEAF_ENTRIES_FULL: usize = if cfg!(test) { 8 } else { 64 };
+/// Maximum entries and recent writes of a leaf. A full leaf still takes all the writes that fit in place.
+const LEAF_ENTRIES_MAX: usize = LEAF_ENTRIES_FULL + recent::WRITES_MAX;
 /// Bytes of keys at which a leaf with several entries is split.
 const LEAF_KEY_BYTES_MAX: usize = if cfg!(test) { 256 } else { 8 * 1024 };
 /// Maximum children of an inner node. Copying a node touches the reference count of each child.

@@ -11,7 +11,7 @@
 
 use super::seps::SepRef;
 use super::{
-    Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX, Leaf, Node,
+    Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_FULL, LEAF_KEY_BYTES_MAX, Leaf, Node,
     Summary, Tree,
 };
 use tenet_store::Rev;
@@ -322,7 +322,7 @@ fn join(left: &Child, sep: SepRef<'_>, right: &Child) -> Option<Child> {
         (Node::Leaf(left), Node::Leaf(right)) => {
             let entries = left.len() + right.len();
             let key_bytes = left.keys().byte_len() + right.keys().byte_len();
-            if !fits(entries, LEAF_ENTRIES_MAX) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
+            if !fits(entries, LEAF_ENTRIES_FULL) || !fits(key_bytes, LEAF_KEY_BYTES_MAX) {
                 return None;
             }
             Node::from(left.join(right))

@@ -16,7 +16,7 @@
 //! at the first later one it stops, whether that is visible yet or not. A new key is here only once, and
 //! no write of a key follows its tombstone.
 
-use super::{Delta, Entry, KeyPlace, LEAF_ENTRIES_MAX};
+use super::{Delta, Entry, KeyPlace, LEAF_ENTRIES_FULL, LEAF_ENTRIES_MAX};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use tenet_base::key_head::head;
 use tenet_store::Rev;
@@ -36,7 +36,7 @@ const NEW_KEY: u8 = 1 << 7;
 /// Without that, the bit that marks a tombstone.
 const TOMBSTONE: u8 = 1 << 6;
 
-const _: () = assert!(LEAF_ENTRIES_MAX <= TOMBSTONE as usize);
+const _: () = assert!(LEAF_ENTRIES_FULL <= TOMBSTONE as usize);
 const _: () = assert!(TAIL_BYTES_MAX <= NEW_KEY as usize);
 
 /// A write that was added in place.
@@ -137,7 +137,7 @@ pub(super) struct Recent {
     words: [AtomicU64; WORDS],
 }
 
-/// The bit for a key number. The position behind the last key of a full leaf shares that of the first.
+/// The bit for a key number. Numbers from 64 on share those of the first keys.
 #[inline]
 fn bit(number: usize) -> u64 {
     1u64.rotate_left(number as u32)
@@ -219,11 +219,12 @@ impl Recent {
         self.touched.load(Ordering::Relaxed) & bit(number) != 0
     }
 
-    /// Adds an overwrite. `None` if it does not fit. Only the writer may call it.
+    /// Adds an overwrite. `None` if it does not fit, as for the last keys of a leaf that is more than full.
+    /// Only the writer may call it.
     #[inline]
     pub(super) fn add_overwrite(&self, new: Overwrite) -> Option<()> {
-        debug_assert!(usize::from(new.key) < LEAF_ENTRIES_MAX);
-        let last_byte = new.key as u8 | if new.tombstone { TOMBSTONE } else { 0 };
+        let number = Some(new.key).filter(|key| usize::from(*key) < LEAF_ENTRIES_FULL)?;
+        let last_byte = number as u8 | if new.tombstone { TOMBSTONE } else { 0 };
         self.add(new.key.into(), self.first_word(new.rev, last_byte)?, 0)
             .map(drop)
     }

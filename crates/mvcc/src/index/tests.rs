@@ -1,8 +1,9 @@
 //! Tests the index against an ordered map of all entries.
 
 use super::check::{Shape, check, totals};
+use super::recent::WRITES_MAX;
 use super::{
-    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, LEAF_ENTRIES_MAX, Leaves, Node, Path,
+    Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, LEAF_ENTRIES_FULL, Leaves, Node, Path,
     PruneAt, SharedTree, Tree, filled,
 };
 use std::cmp::Reverse;
@@ -379,7 +380,7 @@ fn hundred_keys() -> Tree {
 fn a_leaf_is_split_at_the_shortest_separator_near_its_middle() {
     for (first_group, wanted) in [(3, "b"), (5, "b"), (7, "a/4")] {
         let mut tree = Tree::default();
-        for (number, main) in (0..=LEAF_ENTRIES_MAX).rev().zip(2..) {
+        for (number, main) in (0..=LEAF_ENTRIES_FULL).rev().zip(2..) {
             let group = if number < first_group { "a" } else { "b" };
             tree.put(
                 format!("{group}/{number}").as_bytes(),
@@ -423,7 +424,7 @@ fn a_visit_passes_deleted_keys_unless_they_were_alive_for_it() {
     }
     let seen = visited(&tree, ALL, 3, 0);
     assert!(seen.iter().any(|(key, _)| key == b"060"));
-    assert!(seen.len() <= 2 * LEAF_ENTRIES_MAX, "{}", seen.len());
+    assert!(seen.len() <= 2 * LEAF_ENTRIES_FULL, "{}", seen.len());
     assert_eq!(visited(&tree, ALL, 2, 0).len(), 100);
     assert_eq!(visited(&earlier, ALL, i64::MAX, 0).len(), 100);
 }
@@ -495,6 +496,27 @@ fn put_shared(tree: &mut Tree, keys: impl Iterator<Item = String>) -> usize {
 }
 
 #[test]
+fn a_full_leaf_takes_all_writes_that_fit_in_place_and_is_then_split() {
+    let mut builder = Builder::default();
+    for main in (2..2 + LEAF_ENTRIES_FULL as i64).rev() {
+        builder.push(b"key", Entry::new(Rev::new(main, 0), 2, main - 1, false));
+    }
+    let mut tree = builder.finish().into_tree();
+    for (main, writes) in (100..).zip(1..=WRITES_MAX + 1) {
+        tree.put(b"key", Rev::new(main, 0), None);
+        let Shape {
+            leaves, overwrites, ..
+        } = check(&tree);
+        let expected = if writes > WRITES_MAX {
+            (2, 0)
+        } else {
+            (1, writes)
+        };
+        assert_eq!((leaves, overwrites), expected);
+    }
+}
+
+#[test]
 fn neighbours_that_are_nearly_used_up_share_one_copy_of_their_path() {
     let leaf = |number: u32| {
         let mut builder = Builder::default();
@@ -518,20 +540,20 @@ fn neighbours_that_are_nearly_used_up_share_one_copy_of_their_path() {
 
 #[test]
 fn keys_in_order_fill_a_leaf_that_is_split_ahead_of_time() {
-    let (mut builder, count) = (Builder::default(), 2 * filled(LEAF_ENTRIES_MAX) as u32);
+    let (mut builder, count) = (Builder::default(), 2 * filled(LEAF_ENTRIES_FULL) as u32);
     for number in 0..count {
         let key = format!("{number:02}");
         builder.push(key.as_bytes(), Entry::first(Rev::new(2, number)));
     }
     let mut tree = builder.finish().into_tree();
-    // The second leaf gets nearly full, and then the first is split.
-    let keys = ["14", "00", "00"].map(String::from);
-    assert_eq!(put_shared(&mut tree, keys.into_iter()), 1);
+    // The second leaf gets more than full, and then the first is split.
+    let keys = ["14", "15", "16"].into_iter().chain(["00"; WRITES_MAX + 1]);
+    assert_eq!(put_shared(&mut tree, keys.map(String::from)), 1);
     let Node::Inner(root) = &tree.root.node else {
         panic!("there were two leaves");
     };
     let entries = root.children.iter().map(|leaf| leaf.sum.get().entries);
-    assert_eq!(Vec::from_iter(entries), [4, 5, 7, 1]);
+    assert_eq!(Vec::from_iter(entries), [9, 6, 7, 3]);
     check(&tree);
 }
 
@@ -592,7 +614,7 @@ fn keys_in_order_fill_leaves() {
         );
     }
     let shape = check(&tree);
-    let full = count as usize / filled(LEAF_ENTRIES_MAX);
+    let full = count as usize / filled(LEAF_ENTRIES_FULL);
     assert!(shape.leaves <= full + 1, "{shape:?}");
     assert!(
         shape.inners <= 2 * full / INNER_CHILDREN_MAX + shape.depth,
@@ -613,7 +635,7 @@ fn a_compaction_examines_only_the_leaves_that_were_overwritten_since_the_last() 
         let old = tree.head(old.as_bytes()).unwrap().rev();
         put(&mut tree, number);
         assert_eq!(tree.root.node.address(), earlier.root.node.address());
-        let looked_max = check(&tree).depth * INNER_CHILDREN_MAX + LEAF_ENTRIES_MAX;
+        let looked_max = check(&tree).depth * INNER_CHILDREN_MAX + LEAF_ENTRIES_FULL;
         let pruned = tree.prune(i64::MAX, PruneAt::default(), usize::MAX);
         assert_eq!(pruned.dropped, [old]);
         assert!(pruned.looked <= looked_max, "{pruned:?}");
@@ -630,7 +652,7 @@ fn a_hot_key_fills_leaves() {
         tree.put(b"hot", Rev::new(main, 0), None);
     }
     let shape = check(&tree);
-    assert!(shape.leaves <= 1_000 / LEAF_ENTRIES_MAX + 4, "{shape:?}");
+    assert!(shape.leaves <= 1_000 / LEAF_ENTRIES_FULL + 4, "{shape:?}");
 }
 
 #[test]
@@ -663,7 +685,7 @@ fn pruning_nearly_everything_shrinks_the_tree() {
     let shape = check(&tree);
     assert_eq!((tree.entries(), tree.live()), (left, left));
     assert!(
-        shape.leaves <= 4 * left as usize / LEAF_ENTRIES_MAX,
+        shape.leaves <= 4 * left as usize / LEAF_ENTRIES_FULL,
         "{shape:?} for {left}"
     );
     assert_eq!(check(&old), before, "a clone changed");

@@ -1,4 +1,4 @@
-//! Writes at every place of index leaves that are nearly full. Unit tests have small leaves, and random
+//! Writes at every place of index leaves that are about full. Unit tests have small leaves, and random
 //! histories rarely fill one with distinct keys.
 
 use bytes::Bytes;
@@ -64,6 +64,27 @@ fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
             views
                 .iter()
                 .for_each(|(view, versions)| assert_shows(view, versions));
+        }
+    }
+}
+
+/// A compaction makes entries of the keys that were added in place, and splits no leaf.
+#[test]
+fn each_key_can_be_written_in_a_leaf_that_is_more_than_full() {
+    let numbers = 1_000..1_073;
+    for (at, is_delete) in numbers.clone().flat_map(|at| [(at, false), (at, true)]) {
+        let (mut mvcc, mut versions) = (Mvcc::default(), Versions::new());
+        // The compaction drops the first revision of the key that is written twice.
+        for number in (1_000..1_063).chain([FIRST]).chain(1_062..numbers.end) {
+            write(&mut mvcc, &mut versions, number, false);
+        }
+        mvcc.compact(mvcc.revision().get()).unwrap();
+        while mvcc.step_maintenance(1_000) {}
+        let stats = mvcc.index_stats();
+        assert_eq!((stats.leaves, stats.entries), (1, 74));
+        for is_delete in [false, is_delete] {
+            write(&mut mvcc, &mut versions, at, is_delete);
+            assert_shows(&mvcc.views().load(), &versions);
         }
     }
 }
