@@ -368,6 +368,7 @@ CPU time of each thread of one member in us per operation, from `/proc/PID/task/
 `batch` is the mean number of writes in a sync of the WAL. It depends on how long a sync takes, so full batches need a slow disk: a cgroup allows 100 writes a second there.
 `workers` includes the threads for peers, of which there are at most four.
 More cores help the workers. Each other thread works alone, so the slowest of them sets the ceiling, in thousands of operations a second: a computed limit, not a measured rate.
+Runs last 2 s. That with 10 million keys and the slow disk has 4 million puts, during which nearly every leaf of the index is split.
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
 ";

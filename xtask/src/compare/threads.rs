@@ -33,6 +33,9 @@ const CLIENTS: [(&str, u32); 4] = [
     ("100 clients", 100),
     ("1,000 clients", 1_000),
 ];
+/// The leaves of the largest index are equally full, and are all split within so many puts. A short run would
+/// measure only those splits, or none.
+const LONG_RUN_PUTS: u64 = 4_000_000;
 /// Writes a second that the slow disk takes.
 const SLOW_DISK: &[(Limit, u32)] = &[(Limit::Writes, 100)];
 
@@ -80,10 +83,14 @@ pub(super) fn threads(
                 )?;
             }
         }
+        let length = match keys < LONG_RUN_PUTS {
+            true => format!("--duration {time}"),
+            false => format!("--total {LONG_RUN_PUTS}"),
+        };
         with_slow_disk(server.process_id(), &server.data(), SLOW_DISK, || {
             run(
                 format!("put, {keys_name} keys, 4,000 clients, slow disk"),
-                format!("put --order random {space} --conns 8 --clients 4000 --duration {time}"),
+                format!("put --order random {space} --conns 8 --clients 4000 {length}"),
             )
         })?;
     }
