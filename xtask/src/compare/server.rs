@@ -249,14 +249,14 @@ impl Contender {
 
     /// Names and free ports for the members of a new cluster.
     fn places(&self, count: usize) -> Result<Vec<Place>, Failure> {
-        let mut places = Vec::new();
+        let (mut places, mut reserved) = (Vec::new(), Vec::new());
         for number in 0..count {
-            let peer = free_port()?;
+            let peer = free_port(&mut reserved)?;
             let relay = self.distance.map(|far| Relay::start(peer, far)).transpose();
             let relay = relay.map_err(|source| Failure::Text(format!("no relay: {source}")))?;
             places.push(Place {
                 name: format!("m{number}"),
-                client: free_port()?,
+                client: free_port(&mut reserved)?,
                 peer,
                 relay: relay.map(Arc::new),
                 has_tls: self.has_tls,
@@ -500,11 +500,25 @@ fn page(endpoint: &str, path: &str) -> std::io::Result<String> {
     Ok(answer)
 }
 
-/// A port that is free at this moment.
-fn free_port() -> Result<u16, Failure> {
-    let listener = TcpListener::bind("127.0.0.1:0");
-    listener
-        .and_then(|listener| listener.local_addr())
-        .map(|address| address.port())
-        .map_err(|source| Failure::Text(format!("no free port: {source}")))
+/// A port that is free once `reserved` is dropped. Until then the system does not offer it again.
+fn free_port(reserved: &mut Vec<TcpListener>) -> Result<u16, Failure> {
+    let failure = |source| Failure::Text(format!("no free port: {source}"));
+    let listener = TcpListener::bind("127.0.0.1:0").map_err(failure)?;
+    let port = listener.local_addr().map_err(failure)?.port();
+    reserved.push(listener);
+    Ok(port)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    /// The system draws ports at random, so that some of so many would be equal.
+    #[test]
+    fn no_port_is_given_to_two_members() {
+        let (mut reserved, count) = (Vec::new(), 200);
+        let ports = BTreeSet::from_iter((0..count).map(|_| free_port(&mut reserved).unwrap()));
+        assert_eq!(ports.len(), count);
+    }
 }
