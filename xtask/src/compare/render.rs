@@ -260,7 +260,7 @@ The ratio is Tenet's median over etcd's. A commit's id stands for Tenet at that 
 The speed of a shared machine changes by a factor of two or more within an hour, so compare the servers of one row, not the times of different groups.
 A run with errors shows how many operations failed, as a part of all.
 On a virtual machine the host takes CPU time away (steal), which sets the tail latencies. In `steady`, `cluster`, `threads`, `routing`, `leased-keys`, the first three scenarios of `objects` and the transactions of `key-forms` a run with more than 2 % of steal is repeated, and of three the least disturbed counts; for the gets in `users` it is 0.25 % and twelve, and rounds that stay above it are left out unless all do. Results whose file has no `steal_percent` were taken without this.
-A host with a CPU quota also stops the whole machine, for about 10 ms in every 100, once both cores and the disk are busy. That does not all show as steal, and it can give the faster server the worse p99: see one client in `cluster`. With the load generator on the servers' core, Tenet's p99 is below that of c74b4c4 there.
+A host with a CPU quota also stops the whole machine, for about 10 ms in every 100, once both cores and the disk are busy. That does not all show as steal, and it can give the faster server the worse p99.
 In the group `users`, logins at once come from a connection each, and wrong passwords are all different.
 
 ";
@@ -371,6 +371,8 @@ More cores help the workers. Each other thread works alone, so the slowest of th
 Runs last 2 s. That with 10 million keys and the slow disk has 4 million puts, during which nearly every leaf of the index is split.
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
+The machine evicts its page cache although memory is free, so many gets of 10 million keys read from the disk. See [cold-gets](#cold-gets).
+The times depend on the processor. A Xeon with 2.0 GHz needs about twice as long: at c254f56f its applier took 2.1 us for a put among a million keys, and 2.8 among 10 million.
 ";
 
 fn threads_table(method: &str, more: &[&str], raw: &Value) -> String {
