@@ -372,7 +372,7 @@ Runs last 2 s. That with 10 million keys and the slow disk has 4 million puts, d
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
 The machine evicts its page cache although memory is free, so many gets of 10 million keys read from the disk. See [cold-gets](#cold-gets).
-The times depend on the processor. A Xeon with 2.0 GHz needs about twice as long: at c254f56f its applier took 2.1 us for a put among a million keys, and 2.8 among 10 million.
+The times depend on the processor. A Xeon with 2.0 GHz needs about twice as long: at c254f56f its applier took 2.1 us for a put among a million keys, and 2.8 among 10 million, both in runs of 2 s.
 ";
 
 fn threads_table(method: &str, more: &[&str], raw: &Value) -> String {
