@@ -514,11 +514,14 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    /// The system draws ports at random, so that some of so many would be equal.
+    /// The system draws ports at random. Unless they are reserved, most such clusters get one twice.
     #[test]
     fn no_port_is_given_to_two_members() {
-        let (mut reserved, count) = (Vec::new(), 200);
-        let ports = BTreeSet::from_iter((0..count).map(|_| free_port(&mut reserved).unwrap()));
-        assert_eq!(ports.len(), count);
+        let (contender, members) = (Contender::new(Kind::Tenet, Vec::new()), 100);
+        for _ in 0..20 {
+            let places = contender.places(members).unwrap();
+            let ports = places.iter().flat_map(|place| [place.client, place.peer]);
+            assert_eq!(BTreeSet::from_iter(ports).len(), 2 * members);
+        }
     }
 }
