@@ -6,7 +6,7 @@
 
 use super::inner::Inner;
 use super::seps::Sep;
-use super::{Change, Child, Entry, INNER_CHILDREN_MAX, KeyPlace, Node, Path};
+use super::{Change, Child, Entry, INNER_CHILDREN_MAX, KeyPlace, Leaf, Node, Path};
 use std::sync::Arc;
 use tenet_store::Rev;
 
@@ -75,30 +75,32 @@ pub(super) fn write(
     (change, split)
 }
 
-/// Replaces the leaves that have little space left for writes in place. Those that are too large are split, or left
-/// as they are if their parent would have to be split too.
+/// Whether a leaf is replaced ahead of time: it has little space left for writes in place. One that would be split
+/// is left as it is if its parent, which has so many children, would have to be split too.
+#[inline]
+fn is_due(leaf: &Leaf, children: usize) -> bool {
+    leaf.recent().is_mostly_used() && (children < INNER_CHILDREN_MAX || !leaf.is_too_large())
+}
+
+/// Replaces the leaves that are due, and splits those that are too large.
 fn replace_used_leaves(parent: &mut Inner) {
     for child in &parent.children {
         if let Node::Leaf(leaf) = &child.node
-            && leaf.recent().is_mostly_used()
+            && is_due(leaf, parent.children.len())
         {
             leaf.prefetch();
         }
     }
     // From the last on, since a split moves the later ones.
     for at in (0..parent.children.len()).rev() {
-        let has_space = parent.children.len() < INNER_CHILDREN_MAX;
+        let children = parent.children.len();
         let child = &mut parent.children[at];
         let leaf = match &mut child.node {
-            Node::Leaf(leaf) if leaf.recent().is_mostly_used() => leaf,
+            Node::Leaf(leaf) if is_due(leaf, children) => leaf,
             _ => continue,
         };
-        let splits = leaf.is_too_large();
-        if splits && !has_space {
-            continue;
-        }
         let old = std::mem::replace(leaf, leaf.as_of(Rev::MAX).into_owned());
-        if splits {
+        if old.is_too_large() {
             let (sep, right) = leaf.split_off(old.was_appended_to());
             child.summarize();
             parent.insert(at, &sep, right);

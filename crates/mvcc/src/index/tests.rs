@@ -539,6 +539,24 @@ fn neighbours_that_are_nearly_used_up_share_one_copy_of_their_path() {
 }
 
 #[test]
+fn no_leaf_is_split_ahead_of_time_if_its_parent_is_full() {
+    let (mut builder, per_leaf) = (Builder::default(), filled(LEAF_ENTRIES_FULL) as u32);
+    let key = |number: u32| format!("{number:02}");
+    for number in 0..3 * per_leaf {
+        builder.push(key(number).as_bytes(), Entry::first(Rev::new(2, number)));
+    }
+    let mut tree = builder.finish().into_tree();
+    let writes = [(2, 6), (1, 5), (0, WRITES_MAX + 1)].into_iter();
+    let keys = writes.flat_map(|(leaf, times)| std::iter::repeat_n(key(leaf * per_leaf), times));
+    assert_eq!(put_shared(&mut tree, keys), 1);
+    // The first leaf and the last have filled the root, and the second keeps its writes in place.
+    let Shape {
+        leaves, overwrites, ..
+    } = check(&tree);
+    assert_eq!((leaves, overwrites), (INNER_CHILDREN_MAX, 5));
+}
+
+#[test]
 fn keys_in_order_fill_a_leaf_that_is_split_ahead_of_time() {
     let (mut builder, count) = (Builder::default(), 2 * filled(LEAF_ENTRIES_FULL) as u32);
     for number in 0..count {

@@ -44,16 +44,33 @@ fn assert_shows(view: &View, versions: &Versions) {
     assert_eq!(counted.count, versions.len() as i64);
 }
 
+/// The writes that a leaf takes in place.
+const IN_PLACE: usize = 24;
+
+/// A store whose index is one leaf with so many entries, or has just been split. Only odd numbers are taken.
+fn with_entries(keys: usize) -> (Mvcc, Versions) {
+    let (mut mvcc, mut versions) = (Mvcc::default(), Versions::new());
+    // The first key comes last, so the leaf is copied, and has all keys among its entries.
+    for number in (1..keys).map(|key| 1_000 + 2 * key - 1).chain([FIRST]) {
+        write(&mut mvcc, &mut versions, number, false);
+    }
+    (mvcc, versions)
+}
+
 #[test]
 fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
     let places = (61..=65).flat_map(|keys| (998..1_000 + 2 * keys).map(move |at| (keys, at)));
     for (keys, at) in places {
-        for deletes in [[true, false, false], [false, true, false]] {
-            let (mut mvcc, mut versions) = (Mvcc::default(), Versions::new());
-            // The first key comes last, so the leaf is copied, and has all keys among its entries.
-            // The even numbers are left free.
-            for number in (1..keys).map(|key| 1_000 + 2 * key - 1).chain([FIRST]) {
-                write(&mut mvcc, &mut versions, number, false);
+        for (earlier, deletes) in [
+            (0, [true, false, false]),
+            (0, [false, true, false]),
+            (IN_PLACE - 1, [false, false, true]),
+            (IN_PLACE, [true, false, false]),
+            (IN_PLACE, [false, true, false]),
+        ] {
+            let (mut mvcc, mut versions) = with_entries(keys);
+            for key in 0..earlier {
+                write(&mut mvcc, &mut versions, 1_001 + 4 * key, false);
             }
             let mut views = Vec::new();
             for is_delete in deletes {
@@ -64,6 +81,22 @@ fn each_view_keeps_its_keys_wherever_a_full_leaf_is_written() {
             views
                 .iter()
                 .for_each(|(view, versions)| assert_shows(view, versions));
+            assert!(
+                earlier == 0 || mvcc.index_stats().leaves > 1,
+                "it was split"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_full_leaf_is_split_by_the_first_write_that_does_not_fit_in_place() {
+    for step in [0, 2] {
+        let (mut mvcc, mut versions) = with_entries(64);
+        for writes in 1..=IN_PLACE + 1 {
+            write(&mut mvcc, &mut versions, 1_125 - step * writes, false);
+            assert_eq!(mvcc.index_stats().leaves > 1, writes > IN_PLACE, "{writes}");
+            assert_shows(&mvcc.views().load(), &versions);
         }
     }
 }
