@@ -9,7 +9,7 @@ use super::others;
 use super::scenario::GROUPS;
 use super::server::Kind;
 use super::steal::Patience;
-use super::threads::{ROUTER, THREADS};
+use super::threads::{DISK_READS, ROUTER, THREADS};
 use crate::repo::Repo;
 use crate::{Failure, say};
 
@@ -293,7 +293,7 @@ fn section(raw: &Value) -> String {
         Some("costs") => costs_table(COSTS, raw),
         Some("tracing") => costs_table(TRACING, raw),
         Some("pgo") => costs_table(PGO, raw),
-        Some("threads") => threads_table(BY_THREAD, &[], raw),
+        Some("threads") => threads_table(BY_THREAD, &[DISK_READS], raw),
         Some("routing") => threads_table(super::routing::METHOD, &["lagging"], raw),
         Some("stalls") => windows_table(super::stalls::METHOD, &[WORK], raw),
         Some("steady") => STEADY.to_owned() + &servers_table(raw),
@@ -371,7 +371,7 @@ More cores help the workers. Each other thread works alone, so the slowest of th
 Runs last 2 s. That with 10 million keys and the slow disk has 4 million puts, during which nearly every leaf of the index is split.
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
-The machine evicts its page cache although memory is free, so many gets of 10 million keys read from the disk. See [cold-gets](#cold-gets).
+The machine evicts its page cache although memory is free, so the files of the store are read before each run of gets, or dropped where the row says so. `disk reads` are the pages of 4 kB that a get has read from the disk. See also [cold-gets](#cold-gets).
 The times depend on the processor. A Xeon with 2.0 GHz needs about twice as long: at c254f56f its applier took 2.1 us for a put among a million keys, and 2.8 among 10 million, both in runs of 2 s.
 ";
 
@@ -698,7 +698,7 @@ mod tests {
         let text = |group| section(&json!({"group": group, "earlier": "abc", "runs": runs}));
         let (steady, threads) = (text("steady"), text("threads"));
         assert!(steady.contains("| figure | tenet | abc |\n"), "{steady}");
-        let rows = "| put | – | – | – | 2.00 (2.00–2.00) | – | – | – |\n\
+        let rows = "| put | – | – | – | 2.00 (2.00–2.00) | – | – | – | – |\n\
                     | the same at abc | – | – | – | 5.00 (5.00–5.00) |";
         assert!(threads.contains(rows), "{threads}");
     }

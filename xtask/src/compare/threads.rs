@@ -3,7 +3,9 @@
 //! Workers share the calls, so more cores help them. Each other thread does its work alone, and the
 //! slowest one is the ceiling of a cluster, however many cores it has.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
 
 use serde_json::Value;
 
@@ -12,6 +14,7 @@ use super::scenario::Measured;
 use super::server::{Contender, Kind, Server};
 use super::slow_disk::{Limit, with_slow_disk};
 use super::steal::Patience;
+use super::watched::forget_files;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -19,6 +22,9 @@ use crate::repo::Repo;
 pub(super) const THREADS: [&str; 6] = ["consensus", "log", "applier", "store", ROUTER, "workers"];
 /// It works only for many watchers.
 pub(super) const ROUTER: &str = "router";
+/// The pages that are read from the disk for an operation.
+pub(super) const DISK_READS: &str = "disk reads";
+const PAGE_BYTES: f64 = 4096.0;
 const WORKERS: usize = THREADS.len() - 1;
 
 const KEYS: [(&str, u64); 3] = [
@@ -77,6 +83,9 @@ pub(super) fn threads(
                     "--conns {} --clients {clients} --duration {time}",
                     clients.min(8)
                 );
+                if call == "get" {
+                    load_files(server)?;
+                }
                 run(
                     format!("{call}, {keys_name} keys, {clients_name}"),
                     format!("{words} --order random {space} {load}"),
@@ -93,12 +102,43 @@ pub(super) fn threads(
                 format!("put --order random {space} --conns 8 --clients 4000 {length}"),
             )
         })?;
+        if keys >= LONG_RUN_PUTS {
+            forget_files()?;
+            run(
+                format!("get, {keys_name} keys, 1,000 clients, files not in memory"),
+                format!("range --order random {space} --conns 8 --clients 1000 --duration {time}"),
+            )?;
+        }
     }
     drop(members);
     for writes in &OTHER_WRITES {
         measured.extend(writes.measure(repo, contender, bench, time)?);
     }
     Ok(measured)
+}
+
+/// Reads the files of the store into the page cache, which some machines evict although memory is free.
+fn load_files(server: &Server) -> Result<(), Failure> {
+    fn load(path: &Path) -> io::Result<()> {
+        let loaded = match path.is_dir() {
+            true => fs::read_dir(path)?.try_for_each(|entry| load(&entry?.path())),
+            false => {
+                File::open(path).and_then(|mut file| io::copy(&mut file, &mut io::sink()).map(drop))
+            }
+        };
+        match loaded {
+            // The server has removed it meanwhile.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            other => other,
+        }
+    }
+    let store = server.data().join("store");
+    fs::metadata(&store)
+        .and_then(|_| load(&store))
+        .map_err(|source| Failure::File {
+            path: store.display().to_string(),
+            source,
+        })
 }
 
 /// Writes all over an index of a million keys. They have their own server, since they change the number of
@@ -197,6 +237,7 @@ pub(super) fn once_by_thread(
 ) -> Result<Value, Failure> {
     let read = || Vec::from_iter(members.iter().map(|member| cpu_ns(member.process_id())));
     let (before, synced) = (read(), members[0].wal_syncs());
+    let disk_bytes = disk_read_bytes(members[0].process_id());
     let mut report = bench.run_on(members, words)?;
     let after = read();
     // It has no such threads.
@@ -216,6 +257,10 @@ pub(super) fn once_by_thread(
     }
     if !words.starts_with("range") && !words.starts_with("lease") {
         report["findings"]["batch"] = (operations / (members[0].wal_syncs() - synced)).into();
+    }
+    if words.starts_with("range") {
+        let bytes = disk_read_bytes(members[0].process_id()) - disk_bytes;
+        report["findings"][DISK_READS] = (bytes / PAGE_BYTES / operations).into();
     }
     report["findings"]["ceiling"] = (1e3 / (0..WORKERS).map(us).fold(0.0, f64::max)).into();
     Ok(report)
@@ -238,6 +283,15 @@ pub(super) fn cpu_ms_during(
         }
     }
     Ok(findings)
+}
+
+/// What a process has read from the disk so far. Not a number if the kernel does not count that.
+fn disk_read_bytes(process: u32) -> f64 {
+    let counters = fs::read_to_string(format!("/proc/{process}/io")).unwrap_or_default();
+    let bytes = counters
+        .lines()
+        .find_map(|line| line.strip_prefix("read_bytes: ")?.parse().ok());
+    bytes.unwrap_or(f64::NAN)
 }
 
 /// The CPU time of a process so far, in the order of [`THREADS`].
