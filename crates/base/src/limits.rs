@@ -349,6 +349,8 @@ pub const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 pub const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// Bytes that are read from a connection before its calls run.
 pub const CONNECTION_TURN_BYTES: usize = 64 * 1024;
+/// Bytes that the socket of a client's connection takes beyond those that it can send at once.
+pub const SOCKET_UNSENT_BYTES: u32 = 128 * 1024;
 /// Bytes of frames that wait for the socket of a connection before further responses are queued.
 pub const CONNECTION_FRAMED_BYTES: usize = 256 * 1024;
 /// The same with the acknowledgements and resets that a client leaves unread, before nothing more is

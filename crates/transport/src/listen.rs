@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tenet_base::limits::SOCKET_UNSENT_BYTES;
 use tenet_cli::go::{Url, error_words};
 use tenet_tls::ServerStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -96,6 +97,15 @@ pub enum Connection {
 }
 
 impl Connection {
+    /// Keeps a backlog out of the socket. Linux would take megabytes for each slow client, which no later response
+    /// can overtake, and whose events cannot be gathered into fewer responses.
+    pub(crate) fn limit_unsent(&self) {
+        if let Connection::Tcp(stream) = self {
+            // Without it the connection works too, as in a sandbox that lacks the option.
+            let _ = SockRef::from(stream).set_tcp_notsent_lowat(SOCKET_UNSENT_BYTES);
+        }
+    }
+
     /// Whether the client runs on this machine: then both ends have the same address.
     pub(crate) fn is_local(&self) -> bool {
         match self {

@@ -207,6 +207,7 @@ impl<B: Backend> Acceptor<B> {
             match result {
                 Ok((connection, remote)) => {
                     pause = Duration::ZERO;
+                    connection.limit_unsent();
                     let serving = self.serve(connection, remote);
                     let alive = self.alive.clone();
                     tokio::spawn(async move {

@@ -88,6 +88,13 @@ impl Client {
     pub(crate) async fn connect_with(address: &str, builder: &h2::client::Builder) -> Client {
         let socket = TcpStream::connect(address).await.expect("a server");
         socket.set_nodelay(true).expect("a TCP socket");
+        Client::over(socket, builder).await
+    }
+
+    pub(crate) async fn over(
+        socket: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static,
+        builder: &h2::client::Builder,
+    ) -> Client {
         // With its default window, the library takes 130 short responses in one read for an attack.
         let mut builder = builder.clone();
         builder.data_frame_budget(16 << 20);

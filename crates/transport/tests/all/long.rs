@@ -5,7 +5,10 @@ use crate::client::{Client, frame, reply, request};
 use crate::grpc::value_of;
 use bytes::Bytes;
 use prost::Message;
+use std::time::Duration;
 use tenet_proto::etcdserverpb as pb;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpSocket;
 
 const RANGE: &str = "/etcdserverpb.KV/Range";
 const RANGE_STREAM: &str = "/etcdserverpb.KV/RangeStream";
@@ -78,6 +81,63 @@ async fn an_unreadable_value_ends_the_response_with_an_error() {
     assert_eq!(value_of(&page, SENT), 3);
     let failed = SENT.replace("msg_sent_total{", "handled_total{grpc_code=\"DataLoss\",");
     assert_eq!(value_of(&page, &failed), 2);
+}
+
+/// The windows of the client hold the whole range, so only the socket keeps it back.
+#[tokio::test]
+async fn a_short_response_overtakes_a_long_one_that_the_client_has_not_read() {
+    let (server, window) = (filled(), 16 << 20);
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_recv_buffer_size(64 << 10).expect("a TCP socket");
+    let address = server.address.parse().expect("an address");
+    let socket = socket.connect(address).await.expect("a server");
+    let (mut from_server, mut to_server) = socket.into_split();
+    let (near, far) = tokio::io::duplex(64 << 10);
+    let (mut from_client, mut to_client) = tokio::io::split(far);
+    tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await });
+    let mut builder = h2::client::Builder::new();
+    builder
+        .initial_window_size(window)
+        .initial_connection_window_size(window);
+    let mut client = Client::over(near, &builder).await;
+
+    let one = pb::RangeRequest {
+        key: "short".into(),
+        ..Default::default()
+    };
+    server.fake.set("short", b"the short response".to_vec());
+    let all = pb::RangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        ..Default::default()
+    };
+    let mut open = Vec::new();
+    for range in [all, one] {
+        let (answer, mut stream) = client.open(request(RANGE)).await;
+        stream
+            .send_data(frame(0, &range.encode_to_vec()), true)
+            .expect("sent");
+        open.push(answer);
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    let mut first = vec![0; 1 << 20];
+    from_server
+        .read_exact(&mut first)
+        .await
+        .expect("a third of the range");
+    assert!(
+        first
+            .windows(18)
+            .any(|bytes| bytes == b"the short response")
+    );
+
+    tokio::spawn(async move {
+        tokio::io::copy(&mut first.as_slice().chain(from_server), &mut to_client).await
+    });
+    for (answer, keys) in open.into_iter().zip([300, 1]) {
+        let messages: Vec<pb::RangeResponse> = reply(answer).await.expect("an answer").messages();
+        assert_eq!(messages[0].kvs.len(), keys);
+    }
 }
 
 /// A client that never opens its window.
