@@ -195,35 +195,58 @@ pub(super) fn cpu_ratio(one: &Value, other: &Value) -> f64 {
 
 /// What a reader must know about the machine to judge the results.
 pub(super) fn machine(repo: &Repo) -> Value {
-    let first_line = |path: &str, field: &str| {
-        fs::read_to_string(path)
-            .unwrap_or_default()
-            .lines()
-            .find_map(|line| {
-                Some(
-                    line.strip_prefix(field)?
-                        .trim_start_matches([':', '\t', ' '])
-                        .to_owned(),
-                )
-            })
-    };
+    let read = |path| fs::read_to_string(path).unwrap_or_default();
     let say = |program: &str, args: &[&str]| {
         repo.output(".", program, args)
             .map(|text| text.trim().to_owned())
             .unwrap_or_default()
     };
     json!({
-        "cpu": first_line("/proc/cpuinfo", "model name"),
+        "cpu": processor(&read("/proc/cpuinfo")),
         "cores": std::thread::available_parallelism().map(usize::from).unwrap_or(0),
-        "memory": first_line("/proc/meminfo", "MemTotal"),
+        "memory": field(&read("/proc/meminfo"), "MemTotal"),
         "kernel": say("uname", &["-sr"]),
         "day": say("date", &["-u", "+%F"]),
         "commit": say("git", &["rev-parse", "--short=12", "HEAD"]),
     })
 }
 
+/// The kind of processor. A hypervisor may give one name to several generations, so its numbers are added.
+fn processor(cpuinfo: &str) -> Option<String> {
+    let name = field(cpuinfo, "model name")?;
+    let numbers = field(cpuinfo, "cpu family").zip(field(cpuinfo, "model"));
+    Some(numbers.map_or(name.to_owned(), |(family, model)| {
+        format!("{name} (family {family}, model {model})")
+    }))
+}
+
+/// The first value with this name in a file of `/proc`.
+fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines()
+        .filter_map(|line| line.split_once(':'))
+        .find_map(|(key, value)| (key.trim() == name).then_some(value.trim()))
+}
+
 /// A seed that no run has had. Runs with the same seed draw the same random keys.
 pub(super) fn new_seed() -> u64 {
     static SEED: AtomicU64 = AtomicU64::new(1_000);
     SEED.fetch_add(1, Ordering::Relaxed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generations_of_one_name_are_different_processors() {
+        let of = |family| {
+            processor(&format!(
+                "model name\t: AMD EPYC\ncpu family\t: {family}\nmodel\t\t: 1\n"
+            ))
+        };
+        assert_eq!(of(25).unwrap(), "AMD EPYC (family 25, model 1)");
+        assert_ne!(of(25), of(26));
+        assert_eq!(processor("model name\t: ARMv8\n").unwrap(), "ARMv8");
+        assert_eq!(processor(""), None);
+    }
 }
