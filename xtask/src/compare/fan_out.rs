@@ -10,19 +10,22 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 1,000 watches of one key share 10 connections. Values have 256 bytes. An operation is an event, and its latency counts from when the put was due. Each row has a new server.
 With \"100 puts under way\", a put waits until as many events have arrived as an earlier one has caused. With \"as many puts as can be\", puts can outrun the watchers.
-In both rows the load generator limits Tenet's rate. Without the wait, some of its connections fall seconds behind, which sets p99. That depends on the receive buffers that Linux picks: it does not happen with `net.ipv4.tcp_rmem=\"4096 4194304 4194304\"`.
+In both rows the load generator limits Tenet's rate of events. Watchers do not slow Tenet's writers down, so without the wait it takes far more puts than the generator can read the events of, and the latency is that backlog. The rows with a fixed rate compare the servers under the same load.
 The Go clients are ten processes with the official client (`interop/go/cmd/fanout`). Together they have one core, too little for a response per event.
 
 ";
 
 const ONE_KEY: &str = "watch --watchers 1000 --conns 10 --key-space-size 1 --key-size 8";
-const ONE_KEY_SCENARIOS: [(&str, &str); 3] = [
+/// The scenario in which the servers differ in how many puts they take.
+pub(super) const UNLIMITED: &str = "watches, as many puts as can be";
+const ONE_KEY_SCENARIOS: [(&str, &str); 4] = [
     ("watches, 100 puts/s", "--clients 10 --rate 100"),
+    ("watches, 1,500 puts/s", "--clients 100 --rate 1500"),
     (
         "watches, 100 puts under way",
         "--clients 100 --await-events",
     ),
-    ("watches, as many puts as can be", "--clients 100"),
+    (UNLIMITED, "--clients 100"),
 ];
 
 const GO_PROGRAM: &str = "target/interop/bin/fanout";

@@ -65,6 +65,12 @@ const CPU_PER_PUT: Figure = Figure {
     pointer: "/findings/server_cpu_us_per_put",
     scale: 1.0,
 };
+const PUTS_SEEN: Figure = Figure {
+    name: "puts in all",
+    // Each put is an event for each of the 1,000 watchers.
+    pointer: "/answers",
+    scale: 1e-3,
+};
 const RESIDENT: Figure = Figure {
     name: "resident memory, MiB",
     pointer: "/server_resident_kib",
@@ -196,6 +202,7 @@ fn figures_of(scenario: &str) -> &'static [Figure] {
     }
     match scenario {
         super::many_clients::MANY => &[OVER_PEAK, CPU, GENERATOR_CPU, THROUGHPUT, P50, P99],
+        super::fan_out::UNLIMITED => &[PUTS_SEEN, CPU, THROUGHPUT, P50, P99, PEAK],
         scenario if scenario.contains("beside 10,000 watches") => &[CPU_PER_PUT],
         scenario if scenario.starts_with("watches kept") => &[RESIDENT],
         scenario if scenario.starts_with("watches of history") => &[CPU, THROUGHPUT],
@@ -251,8 +258,8 @@ const HEAD: &str = "\
 
 Made by `cargo xtask compare` from the files in `benchmarks/`; do not edit.
 The server runs alone on one core and the load generator, `tenet bench`, alone on another, over loopback, with the same flags for both servers.
-In `steady`, `cluster`, `many-clients`, `store`, `threads`, `routing` and `stalls` it has Tenet's own HTTP/2. The other groups were measured with the `h2` library, with which it took about as much CPU time as Tenet, and could limit Tenet's rates.
-In those seven, and in `million`, `watches`, `fan-out`, `lease`, `renewals`, `distance`, `overload`, `lists`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `cold-gets`, `costly-writes` and `queues`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
+In `steady`, `cluster`, `many-clients`, `fan-out`, `store`, `threads`, `routing` and `stalls` it has Tenet's own HTTP/2. The other groups were measured with the `h2` library, with which it took about as much CPU time as Tenet, and could limit Tenet's rates.
+In those eight, and in `million`, `watches`, `lease`, `renewals`, `distance`, `overload`, `lists`, `short`, `key-forms`, `objects`, `aged`, `leased-keys`, `recovery`, `cold-gets`, `costly-writes` and `queues`, it gathers the requests that are ready into one write, as the client of Go does. In the other groups that use it, it made a write for each put, which costs a server more when many clients share a connection.
 Each figure is the median over the rounds, with the smallest and the largest in brackets; the servers take turns in going first.
 The empty tonic server (`tenet bench floor`) stands on Rust's usual gRPC library and does nothing for a request. Tenet has its own HTTP/2, so it can cost less.
 Tenet is the binary of `cargo build --release`, unless a group names a profile; an earlier commit always is.
