@@ -10,7 +10,7 @@ use crate::repo::Repo;
 pub(super) const METHOD: &str = "\
 1,000 watches of one key share 10 connections. Values have 256 bytes. An operation is an event, and its latency counts from when the put was due. Each row has a new server.
 With \"100 puts under way\", a put waits until as many events have arrived as an earlier one has caused. With \"as many puts as can be\", puts can outrun the watchers.
-In both rows the load generator limits Tenet's rate of events. Watchers do not slow Tenet's writers down, so without the wait it takes far more puts than the generator can read the events of, and the latency is that backlog. The rows with a fixed rate compare the servers under the same load.
+In both rows the load generator limits Tenet's rate of events. A server's writers never wait for its watchers. So in the second, Tenet takes far more puts than the generator can read the events of, and the latency is that backlog. The rows with a fixed rate compare the servers under the same load.
 The Go clients are ten processes with the official client (`interop/go/cmd/fanout`). Together they have one core, too little for a response per event.
 
 ";
