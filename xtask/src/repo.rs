@@ -135,7 +135,7 @@ impl Repo {
                 source,
             })?;
         if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+            return Ok(String::from_utf8_lossy_owned(output.stdout));
         }
         Err(Failure::Status {
             program: program.to_owned(),

@@ -109,7 +109,7 @@ impl Histogram {
         let first = (self.bounds[0] * 1e9).round() as u64;
         let took = took.as_nanos() as u64;
         let times = took.div_ceil(first).max(1);
-        let at = (u64::BITS - (times - 1).leading_zeros()) as usize;
+        let at = (times - 1).bit_width() as usize;
         self.counts[at.min(self.bounds.len())].fetch_add(1, Ordering::Relaxed);
         self.sum_nano.fetch_add(took, Ordering::Relaxed);
     }

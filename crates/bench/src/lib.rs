@@ -73,7 +73,6 @@ enum BenchError {
 /// Runs the load generator with `args`, which do not include the program's name.
 ///
 /// The exit code is 0 only if every operation succeeded.
-#[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
     let command = match options::parse(args) {
         Ok(command) => command,

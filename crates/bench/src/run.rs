@@ -403,6 +403,7 @@ mod tests {
     use super::*;
     use crate::floor::Bound;
     use crate::options::{self, Command, Floor};
+    use std::assert_matches;
     use std::ffi::OsString;
 
     /// Runs a command line with an empty server in this process.
@@ -447,7 +448,7 @@ mod tests {
         assert_eq!(outcome.tally.error_count(), 5);
         assert_eq!(outcome.tally.refused, BTreeMap::new());
         let refused = run_on_the_floor("put --user ann:x --total 5").unwrap_err();
-        assert!(matches!(refused, BenchError::Login(_)), "{refused}");
+        assert_matches!(refused, BenchError::Login(_));
     }
 
     #[test]

@@ -278,6 +278,7 @@ fn is_float(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use std::assert_matches;
 
     use super::*;
 
@@ -374,16 +375,13 @@ mod tests {
             let before = format!("*a{}, ", n - 1).repeat(10);
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
-        assert!(matches!(parse(&text), Err(YamlError::TooLarge(..))));
+        assert_matches!(parse(&text), Err(YamlError::TooLarge(..)));
         let deep = |depth: usize| parse(&("[".repeat(depth) + &"]".repeat(depth)));
-        assert!(matches!(
-            deep(limits::CONFIG_FILE_DEPTH_MAX),
-            Ok(Node::List(_))
-        ));
-        assert!(matches!(
+        assert_matches!(deep(limits::CONFIG_FILE_DEPTH_MAX), Ok(Node::List(_)));
+        assert_matches!(
             deep(limits::CONFIG_FILE_DEPTH_MAX + 1),
             Err(YamlError::TooLarge(..))
-        ));
+        );
         assert!(deep(100_000).is_err());
     }
 

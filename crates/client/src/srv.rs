@@ -47,6 +47,10 @@ pub struct DiscoveryError {
 ///
 /// # Errors
 /// If there are neither members with TLS nor members without.
+#[expect(
+    clippy::result_large_err,
+    reason = "the type is released, and returned once"
+)]
 pub async fn discover(domain: &str, suffix: &str) -> Result<Vec<DiscoveredMember>, DiscoveryError> {
     let settings = Settings::of_system();
     let mut members = Vec::new();

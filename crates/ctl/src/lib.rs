@@ -44,14 +44,12 @@ use tree::{Command, Path, Run, UnknownCommand};
 
 /// Runs etcdctl with the arguments after the program's name. Unless the program was started as
 /// `etcdctl`, its messages call it `tenet ctl`.
-#[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
     let program = called_as("etcdctl", "tenet ctl");
     exit_code(run(&ROOT, program, &args))
 }
 
 /// Runs etcdutl, like [`main`].
-#[must_use]
 pub fn util_main(args: Vec<OsString>) -> ExitCode {
     let program = called_as("etcdutl", "tenet util");
     exit_code(run(&util::ROOT, program, &args))

@@ -73,6 +73,7 @@ impl<'a> Query<'a> {
             opt_codes: Vec::new(),
             udp_packet_size: DNS_UDP_BYTES_MAX as u16,
             version: 0,
+            flags: 0,
         });
         let bytes = packet.build_bytes_vec().map_err(failed)?;
         Ok(Query {

@@ -177,7 +177,7 @@ fn servers_of(records: Vec<RData<'static>>, domain: &str) -> Result<Vec<SrvRecor
 /// Whether a text is a domain name: labels of letters, digits, hyphens and underscores, and not an
 /// IP address.
 fn is_domain_name(text: &str) -> bool {
-    let name = text.strip_suffix('.').unwrap_or(text);
+    let name = text.trim_suffix('.');
     let is_label = |label: &str| {
         let mut bytes = label.bytes();
         matches!(label.len(), 1..=63)

@@ -7,14 +7,14 @@
 
 #![allow(unsafe_code)]
 
-use libmimalloc_sys::{mi_collect, mi_option_get, mi_option_set, mi_option_t, mi_thread_init};
+use libmimalloc_sys::{
+    mi_collect, mi_option_get, mi_option_purge_delay, mi_option_set, mi_thread_init,
+};
 use std::ffi::c_long;
 use std::time::Duration;
 use std::{io, thread};
 
-/// `mi_option_purge_delay`, for which the bindings have no name.
-const PURGE_DELAY: mi_option_t = 15;
-/// Its default, and the interval of the thread.
+/// The default of `mi_option_purge_delay`, and the interval of the thread.
 const PURGE_MS: u16 = 1_000;
 /// Other threads still purge, after so long, if that thread does not.
 const FALLBACK_MS: c_long = 10_000;
@@ -26,11 +26,11 @@ const FALLBACK_MS: c_long = 10_000;
 /// If the system refuses another thread.
 pub fn start_purger() -> io::Result<()> {
     // SAFETY: it takes no pointer, and checks the number of the option.
-    if unsafe { mi_option_get(PURGE_DELAY) } != c_long::from(PURGE_MS) {
+    if unsafe { mi_option_get(mi_option_purge_delay) } != c_long::from(PURGE_MS) {
         return Ok(());
     }
     // SAFETY: the same. It stores one aligned word, of which any value is valid.
-    unsafe { mi_option_set(PURGE_DELAY, FALLBACK_MS) };
+    unsafe { mi_option_set(mi_option_purge_delay, FALLBACK_MS) };
     thread::Builder::new().name("purger".to_owned()).spawn(|| {
         // SAFETY: any thread may call it at any time.
         unsafe { mi_thread_init() };

@@ -159,6 +159,7 @@ impl Space {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const MB: u64 = 1 << 20;
 
@@ -282,7 +283,7 @@ mod tests {
         let mut space = space();
         let (ops, report) = space.check(small(20), small(20));
         assert!(!report.low, "ten for each");
-        assert!(matches!(ops[0], DiskOp::Create { reserve_bytes, .. } if reserve_bytes == 10 * MB));
+        assert_matches!(ops[0], DiskOp::Create { reserve_bytes, .. } if reserve_bytes == 10 * MB);
         assert!(!space.check(small(10), disk_space(1_000)).1.low);
         assert!(space.check(small(10), disk_space(61)).1.low);
         assert!(space.check(small(9), disk_space(1_000)).1.low);

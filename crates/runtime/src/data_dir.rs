@@ -216,6 +216,7 @@ fn parse_holder(locks: &str, inode: u64) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn holder_is_read_from_the_kernels_list() {
@@ -251,10 +252,7 @@ mod tests {
         fs::write(database_of(&roots), "x").unwrap();
         let etcd = File::open(database_of(&roots)).unwrap();
         etcd.try_lock().unwrap();
-        assert!(matches!(
-            DirectoryLock::take(&roots),
-            Err(StartError::InUse { .. })
-        ));
+        assert_matches!(DirectoryLock::take(&roots), Err(StartError::InUse { .. }));
     }
 
     #[test]

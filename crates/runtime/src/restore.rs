@@ -282,6 +282,7 @@ fn at(path: &Path) -> impl FnOnce(io::Error) -> RestoreError + use<> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::os::unix::fs::MetadataExt as _;
     use tenet_member::Founder;
     use tenet_state::{Config, Import};
@@ -356,7 +357,7 @@ mod tests {
         let running = target.begin().unwrap();
         assert!(!file.exists());
         fs::write(&file, "in use").unwrap();
-        assert!(matches!(target.begin(), Err(RestoreError::DataDirInUse(_))));
+        assert_matches!(target.begin(), Err(RestoreError::DataDirInUse(_)));
         assert!(file.exists());
         drop(running);
         assert!(inodes(&target.data_dir).is_empty());

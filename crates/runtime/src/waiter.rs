@@ -116,6 +116,7 @@ static HANDED_OVER: Semaphore = Semaphore::const_new(BATCHES_HANDED_OVER_MAX);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use tenet_base::{LeaseId, MemberId, Term};
     use tenet_proto::etcdserverpb::{InternalRaftRequest, LeaseGrantRequest, PutRequest};
     use tenet_state::{Config, State};
@@ -161,7 +162,7 @@ mod tests {
             assert_eq!(answer.is_empty(), count == HANDED_OVER_KEYS_MIN);
             drop(release);
             let (result, ..) = runtime.block_on(answer).unwrap();
-            assert!(matches!(result, Ok(Outcome::LeaseKeys(Some(keys))) if keys.len() == count));
+            assert_matches!(result, Ok(Outcome::LeaseKeys(Some(keys))) if keys.len() == count);
         }
     }
 }

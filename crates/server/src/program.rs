@@ -18,7 +18,6 @@ const START_FAILED: &str = "discovery failed";
 /// Runs the server with these arguments (without the program's name) until it is stopped. If it is
 /// called as `tenet` on a terminal, it prints a banner instead of log lines. As in etcd, the first
 /// argument may be `gateway` or `grpc-proxy` instead.
-#[must_use]
 pub fn main(args: Vec<String>, called_as: &str) -> ExitCode {
     init::keep_pages_small();
     if let Some(command) = proxies::find(&args) {

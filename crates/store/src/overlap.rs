@@ -17,7 +17,9 @@ impl Overlapped {
     /// `None` at the limit.
     pub(crate) fn try_add(&self) -> Option<Permit<'_>> {
         let before = self.0.fetch_add(1, Relaxed);
-        Some(Permit(&self.0)).filter(|_| before < OVERLAPPED_READS_MAX)
+        // Also at the limit, where dropping it takes the addition back.
+        let permit = Permit(&self.0);
+        (before < OVERLAPPED_READS_MAX).then_some(permit)
     }
 }
 

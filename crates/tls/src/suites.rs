@@ -39,6 +39,10 @@ const WEAK: &[&str] = &[
 
 /// The cryptography provider with the selected suites.
 pub(crate) fn provider(files: &TlsFiles) -> Result<Arc<CryptoProvider>, TlsError> {
+    #[expect(
+        deprecated,
+        reason = "it has no post-quantum key exchange: see COMPATIBILITY.md"
+    )]
     let mut provider = ring::default_provider();
     if !files.suites.is_empty() {
         if files.version_min == TlsVersion::Tls13 {

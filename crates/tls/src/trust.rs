@@ -301,7 +301,7 @@ mod tests {
         }
         let between: Vec<_> = shown[1..].iter().map(|&der| der.clone()).collect();
         let now = UnixTime::since_unix_epoch(Duration::from_secs(now));
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = crate::suites::provider(&crate::TlsFiles::default()).unwrap();
         let algorithms = provider.signature_verification_algorithms.all;
         all.check(shown[0], &between, now, usage, algorithms)
     }

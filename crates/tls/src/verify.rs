@@ -145,7 +145,7 @@ fn check_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result
 /// Whether a host matches a wildcard with only one label, like `*.lan`. webpki never matches those,
 /// because a public one would cover everybody's hosts; Go does.
 fn is_in_short_wildcard(certificate: &CertificateDer<'_>, host: &str) -> bool {
-    let host = host.strip_suffix('.').unwrap_or(host);
+    let host = host.trim_suffix('.');
     let Some((first, domain)) = host.split_once('.') else {
         return false;
     };

@@ -4,6 +4,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType,
     IsCa, KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber, date_time_ymd,
 };
+use std::assert_matches;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
@@ -124,7 +125,7 @@ async fn clients_without_a_certificate_are_rejected_where_one_is_required() {
     })
     .unwrap();
     let (served, called) = meet(&both(&files).0, &both(&alone).1, "127.0.0.1").await;
-    assert!(matches!(served, Err(TlsError::Handshake(_))), "{served:?}");
+    assert_matches!(served, Err(TlsError::Handshake(_)));
     assert!(called.is_err());
     // Without authorities, clients need no certificate.
     let mut open = files.clone();

@@ -103,7 +103,7 @@ mod tests {
         assert_eq!(keys.press(b'2', 3), Some(Command::Pause(1)));
         assert_eq!(keys.waiting(), None);
         // An unknown member or another letter starts over.
-        for key in [b'k', b'9', b'1', b'c', b'r'] {
+        for key in *b"k91cr" {
             assert_eq!(keys.press(key, 3), None);
         }
         assert_eq!(keys.press(b'1', 3), Some(Command::Restart(0)));

@@ -72,7 +72,7 @@ pub(crate) fn last_words(log: &Path) -> Vec<String> {
         file.seek(SeekFrom::Start(len.saturating_sub(TAIL_BYTES)))?;
         let mut tail = Vec::new();
         file.read_to_end(&mut tail)?;
-        Ok(String::from_utf8_lossy(&tail).into_owned())
+        Ok(String::from_utf8_lossy_owned(tail))
     };
     let tail = read().unwrap_or_default();
     let lines: Vec<&str> = tail.lines().collect();

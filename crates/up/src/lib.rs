@@ -75,7 +75,6 @@ enum UpError {
 }
 
 /// Runs `tenet up` with `args`, which do not include the program's name.
-#[must_use]
 pub fn main(args: Vec<OsString>) -> ExitCode {
     if args.first().is_some_and(|first| first == launch::MEMBER) {
         return launch::become_member(&args[1..]);

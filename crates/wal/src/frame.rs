@@ -250,7 +250,7 @@ impl Encoder {
 
 /// The length of `value` as a varint.
 pub(crate) fn varint_len(value: u64) -> usize {
-    let bits = 64 - (value | 1).leading_zeros() as usize;
+    let bits = (value | 1).bit_width() as usize;
     bits.div_ceil(7)
 }
 

@@ -64,7 +64,6 @@ It runs the consensus core of the server in virtual time, and stores nothing.
 ";
 
 /// Runs the program with `args`, which do not begin with its name.
-#[must_use]
 pub fn main(args: Vec<String>) -> ExitCode {
     let mut settings = Settings::new(FLAGS);
     match posix_flags::parse(&mut settings, &args) {

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Buf as _;
 use prost::DecodeError;
 use prost::encoding::{WireType, decode_key, decode_varint};
+use std::fmt::NumBuffer;
 use tenet_base::limits::JSON_MESSAGE_DEPTH_MAX;
 
 /// Translates one message, whose fields can come in several parts.
@@ -109,19 +110,21 @@ impl Writer {
                 out.extend_from_slice(if value == 0 { b"false" } else { b"true" });
             }
             (Kind::Int64, Value::Number(value)) => {
-                write_quoted(itoa::Buffer::new().format(value as i64), out);
+                write_quoted((value as i64).format_into(&mut NumBuffer::new()), out);
             }
             (Kind::Uint64, Value::Number(value)) => {
-                write_quoted(itoa::Buffer::new().format(value), out);
+                write_quoted(value.format_into(&mut NumBuffer::new()), out);
             }
             (Kind::Uint32, Value::Number(value)) => {
-                out.extend_from_slice(itoa::Buffer::new().format(value as u32).as_bytes());
+                out.extend_from_slice((value as u32).format_into(&mut NumBuffer::new()).as_bytes());
             }
             (Kind::Enum(values), Value::Number(value)) => {
                 let number = value as i32;
                 match values.iter().find(|(known, _)| *known == number) {
                     Some((_, name)) => write_quoted(name, out),
-                    None => out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes()),
+                    None => {
+                        out.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes())
+                    }
                 }
             }
             (Kind::String, Value::Bytes(value)) => {

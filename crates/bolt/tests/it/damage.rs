@@ -3,6 +3,7 @@
 use crate::{Buckets, read, testdata, write};
 use bytes::Bytes;
 use proptest::prelude::*;
+use std::assert_matches;
 use tenet_bolt::{BoltError, Db};
 
 /// Reads and checks a file. Only whether it panics matters, and that both agree.
@@ -48,7 +49,7 @@ fn pages_that_lead_in_circles_are_seen() {
         let at = branch * 4096 + 16 + 16 + 8;
         damaged[at..at + 8].copy_from_slice(&child.to_le_bytes());
         let error = survives(damaged.into()).unwrap_err();
-        assert!(matches!(error, BoltError::Damaged { .. }), "{error}");
+        assert_matches!(error, BoltError::Damaged { .. });
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::{Buckets, read, write};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use tenet_bolt::{Db, PAGE_BYTES, Planner, WriteError, Writer};
 
@@ -115,6 +116,6 @@ fn a_second_pass_that_differs_is_refused() {
         &[(b"k", 3_000), (b"l", 3_000), (b"m", 40_000), (b"n", 1)],
     ] {
         let error = write(differing).unwrap_err();
-        assert!(matches!(error, WriteError::Unplanned { .. }), "{error}");
+        assert_matches!(error, WriteError::Unplanned { .. });
     }
 }

@@ -1,6 +1,8 @@
 //! Quotes strings as Go does (`%q`).
 
 use std::fmt::Write as _;
+use unicode_properties::GeneralCategoryGroup::{Other, Separator};
+use unicode_properties::UnicodeGeneralCategory as _;
 
 /// The text in double quotes, with Go's escapes for characters that do not print.
 #[must_use]
@@ -32,16 +34,12 @@ fn push_hex(text: &mut String, letter: char, width: usize, c: char) {
     write!(text, "\\{letter}{:0width$x}", u32::from(c)).expect("a String takes every write");
 }
 
-/// Letters, marks, numbers, punctuation, symbols and the ASCII space. The standard library has the
-/// same set, but escapes a combining mark unless it follows another character.
+/// Letters, marks, numbers, punctuation, symbols and the ASCII space.
 fn is_printable(c: char) -> bool {
     if c.is_ascii() {
         return matches!(c, ' '..='~');
     }
-    let mut bytes = [b'a'; 5];
-    let len = c.encode_utf8(&mut bytes[1..]).len();
-    let text = std::str::from_utf8(&bytes[..=len]).expect("two characters just encoded");
-    text.escape_debug().nth(1) == Some(c)
+    !matches!(c.general_category_group(), Separator | Other)
 }
 
 #[cfg(test)]

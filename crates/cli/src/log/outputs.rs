@@ -99,7 +99,7 @@ fn open_target(target: &str, rotation: Option<&Rotation>) -> Result<Output, Stri
         }
         "stderr" => return Ok(Output::Stderr),
         "stdout" => return Ok(Output::Stdout),
-        _ => target.strip_prefix("file://").unwrap_or(target),
+        _ => target.trim_prefix("file://"),
     };
     if let Some((scheme, _)) = target
         .split_once("://")

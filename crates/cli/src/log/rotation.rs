@@ -185,7 +185,7 @@ impl Names {
 
     /// The time in the name of an old file, compressed or not.
     fn time_of(&self, name: &str) -> Option<DateTime> {
-        let name = name.strip_suffix(GZIP).unwrap_or(name);
+        let name = name.trim_suffix(GZIP);
         let time = name.strip_prefix(&self.before)?.strip_suffix(&self.after)?;
         DateTime::strptime(NAME_TIME, time).ok()
     }

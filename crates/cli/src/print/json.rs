@@ -176,14 +176,12 @@ pub fn base64(out: &mut impl Write, bytes: &[u8]) -> Result<()> {
     /// How many bytes are encoded at once; a multiple of three, so that only the end is padded.
     const PART: usize = 768;
     out.write_all(b"\"")?;
-    let mut text = [0; PART / 3 * 4];
+    let mut quads = [[0; 4]; PART / 3];
     for part in bytes.chunks(PART) {
-        let quads = text.chunks_exact_mut(4).zip(part.chunks(3));
-        let len = quads
-            .map(|(quad, group)| quad.copy_from_slice(&quad_of(group)))
-            .count()
-            * 4;
-        out.write_all(&text[..len])?;
+        for (quad, group) in quads.iter_mut().zip(part.chunks(3)) {
+            *quad = quad_of(group);
+        }
+        out.write_all(quads[..part.len().div_ceil(3)].as_flattened())?;
     }
     out.write_all(b"\"")
 }

@@ -136,7 +136,7 @@ fn block_mark(text: &str) -> Option<&'static str> {
 
 fn block(out: &mut impl Write, text: &str, mark: &str, indent: usize) -> Result<()> {
     out.write_all(mark.as_bytes())?;
-    for line in text.strip_suffix('\n').unwrap_or(text).split('\n') {
+    for line in text.trim_suffix('\n').split('\n') {
         match line {
             "" => out.write_all(b"\n")?,
             line => write!(out, "\n{:indent$}{line}", "")?,

@@ -56,7 +56,7 @@ fn split_scheme(text: &str) -> (&str, &str) {
             .strip_prefix(scheme)
             .and_then(|rest| rest.strip_prefix(':'))
         {
-            return (scheme, rest.strip_prefix("//").unwrap_or(rest));
+            return (scheme, rest.trim_prefix("//"));
         }
     }
     text.split_once("://").unwrap_or(("", text))

@@ -137,6 +137,7 @@ fn len_bytes(update: &Update) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use tenet_proto::etcdserverpb::ResponseHeader;
 
     fn events(len_bytes: usize) -> Update {
@@ -167,7 +168,7 @@ mod tests {
         loop {
             reads += 1;
             let taken = buffer.take();
-            assert!(matches!(taken.update, Some(Ok(_))));
+            assert_matches!(taken.update, Some(Ok(_)));
             if taken.has_room_again {
                 break;
             }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::KeyRange;
 use crate::watch::buffer::Taken;
+use std::assert_matches;
 use tenet_proto::mvccpb::KeyValue;
 
 fn options() -> WatchOptions {
@@ -140,10 +141,7 @@ fn a_late_progress_response_skips_no_history_of_a_new_watch() {
     mux.receive(created(2, 10));
     // The response to the request, which the server has read before the creation.
     mux.receive(response(NO_ID, 10));
-    assert!(matches!(
-        first.take().update,
-        Some(Ok(Update::Progress { .. }))
-    ));
+    assert_matches!(first.take().update, Some(Ok(Update::Progress { .. })));
     assert!(second.take().update.is_none());
     mux.disconnect();
     assert_eq!(created_request(&mut mux).start_revision, 11);
@@ -159,10 +157,7 @@ fn progress_on_a_quiet_store_is_told_to_watches_that_were_created_before_the_req
     assert!(mux.next_request().is_some());
     mux.receive(created(1, 10));
     mux.receive(response(NO_ID, 10));
-    assert!(matches!(
-        buffer.take().update,
-        Some(Ok(Update::Progress { .. }))
-    ));
+    assert_matches!(buffer.take().update, Some(Ok(Update::Progress { .. })));
 }
 
 #[test]
@@ -177,10 +172,7 @@ fn a_watch_misses_no_progress_since_an_earlier_response_came_before_its_creation
     mux.request_progress();
     assert!(mux.next_request().is_some());
     mux.receive(response(NO_ID, 10));
-    assert!(matches!(
-        second.take().update,
-        Some(Ok(Update::Progress { .. }))
-    ));
+    assert_matches!(second.take().update, Some(Ok(Update::Progress { .. })));
 }
 
 #[test]
@@ -247,13 +239,13 @@ fn a_compaction_ends_a_watch_with_that_option() {
         ..response(1, 10)
     });
     let taken = buffer.take().update;
-    assert!(matches!(
+    assert_matches!(
         taken,
         Some(Err(WatchError::Compacted {
             compact_revision: 8,
             ..
         }))
-    ));
+    );
     assert!(mux.is_empty() && mux.next_request().is_none());
 }
 
@@ -291,10 +283,7 @@ fn an_invalid_token_is_renewed_once() {
     mux.disconnect();
     created_request(&mut mux);
     assert_eq!(mux.receive(refusal()), Reaction::Nothing);
-    assert!(matches!(
-        buffer.take().update,
-        Some(Err(WatchError::Refused { .. }))
-    ));
+    assert_matches!(buffer.take().update, Some(Err(WatchError::Refused { .. })));
 }
 
 #[test]
@@ -376,7 +365,7 @@ fn progress_is_asked_for_once_all_watches_are_sent() {
     mux.request_progress();
     created_request(&mut mux);
     let request = mux.next_request().and_then(|request| request.request_union);
-    assert!(matches!(request, Some(RequestUnion::ProgressRequest(_))));
+    assert_matches!(request, Some(RequestUnion::ProgressRequest(_)));
     assert!(mux.next_request().is_none());
 }
 

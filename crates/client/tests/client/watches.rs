@@ -1,6 +1,7 @@
 //! Tests of watches, over streams that the test controls.
 
 use h2::Reason;
+use std::assert_matches;
 use tenet_client::kv_proto::{Event, KeyValue};
 use tenet_client::proto::watch_request::RequestUnion;
 use tenet_client::proto::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
@@ -200,10 +201,8 @@ async fn watches_share_a_stream_which_ends_with_the_last_of_them() {
         .next::<WatchRequest>()
         .await
         .and_then(|request| request.request_union);
-    assert!(
-        matches!(&canceled, Some(RequestUnion::CancelRequest(request)) if request.watch_id == 1),
-        "{canceled:?}"
-    );
+    assert_matches!(&canceled, Some(RequestUnion::CancelRequest(request)) if request.watch_id == 1,
+        "{canceled:?}");
     drop(two);
     // Reads the cancellations until the client closes the stream.
     while stream.next::<WatchRequest>().await.is_some() {}
@@ -247,10 +246,8 @@ async fn a_slow_reader_does_not_hold_up_others() {
         .next::<WatchRequest>()
         .await
         .and_then(|request| request.request_union);
-    assert!(
-        matches!(&canceled, Some(RequestUnion::CancelRequest(request)) if request.watch_id == 1),
-        "{canceled:?}"
-    );
+    assert_matches!(&canceled, Some(RequestUnion::CancelRequest(request)) if request.watch_id == 1,
+        "{canceled:?}");
     let mut read = Vec::new();
     let reading = async {
         while read.last() != Some(&(last + 1)) {

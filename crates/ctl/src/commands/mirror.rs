@@ -254,7 +254,7 @@ impl Mirror {
 
     /// The name of a key at the destination.
     fn key(&self, key: &[u8]) -> Bytes {
-        let rest = key.strip_prefix(&self.prefix[..]).unwrap_or(key);
+        let rest = key.trim_prefix(&self.prefix[..]);
         [&self.to_prefix[..], rest].concat().into()
     }
 

@@ -164,7 +164,7 @@ fn as_json(status: &Status) -> String {
     })();
     written.expect("memory takes every write");
     out.push(b'\n');
-    String::from_utf8_lossy(&out).into_owned()
+    String::from_utf8_lossy_owned(out)
 }
 
 fn as_table(status: &Status) -> String {

@@ -239,7 +239,7 @@ fn integer(block: &mut &[u8], bits: u32) -> Option<usize> {
 
 /// Whether a name is a token in lower case, which may follow a colon.
 fn is_name(name: &[u8]) -> bool {
-    let token = name.strip_prefix(b":").unwrap_or(name);
+    let token = name.trim_prefix(b":");
     let allowed = |byte: &u8| {
         matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-') || b"!#$%&'*+.^_`|~".contains(byte)
     };

@@ -10,6 +10,7 @@ use h2::RecvStream;
 use h2::server::{Builder, SendResponse};
 use http::{HeaderMap, Request, Response};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::time::Duration;
 use tenet_http2::client::{Client, Failure, Received, ResponseFields, Stream, Windows};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
@@ -144,7 +145,7 @@ async fn a_stream_that_is_not_read_gets_only_its_window_and_holds_up_no_other() 
     tokio::time::sleep(IDLE).await;
     for stream in streams.iter_mut().rev() {
         let first = stream.receive().await.unwrap();
-        assert!(matches!(first, Received::Data(data) if data.len() == 10_000));
+        assert_matches!(first, Received::Data(data) if data.len() == 10_000);
         assert_eq!(response_of(stream).await.unwrap().0.len(), 40_000);
     }
 }
@@ -156,7 +157,7 @@ async fn a_reset_from_either_side_ends_only_its_stream() {
     let (_, mut respond) = calls.recv().await.unwrap();
     respond.send_reset(h2::Reason::REFUSED_STREAM);
     let failure = response_of(&mut refused).await;
-    assert!(matches!(failure, Err(Failure::Reset(7))), "{failure:?}");
+    assert_matches!(failure, Err(Failure::Reset(7)));
     drop(refused);
 
     let canceled = client.open(None).await.unwrap();
@@ -181,7 +182,7 @@ async fn a_shutdown_refuses_new_streams_and_lets_open_ones_end() {
     let call = calls.recv().await.unwrap();
     drop(calls);
     let refusal = timeout(IDLE, client.open(None)).await.unwrap();
-    assert!(matches!(refusal, Err(Failure::GoingAway(0))), "{refusal:?}");
+    assert_matches!(refusal, Err(Failure::GoingAway(0)));
     open.send(b"a", true);
     echo(call).await;
     assert_eq!(response_of(&mut open).await.unwrap().0, b"a");
@@ -203,9 +204,9 @@ async fn fields_beyond_a_frame_are_rejected() {
     let (client, _calls) = connect(&Builder::new());
     let long = "x".repeat(9_000);
     let common = client.set_fields(&[("token", &long)]);
-    assert!(matches!(common, Err(Failure::LongFields)));
+    assert_matches!(common, Err(Failure::LongFields));
     let own = client.open(Some(("own", long.as_bytes()))).await;
-    assert!(matches!(own, Err(Failure::LongFields)));
+    assert_matches!(own, Err(Failure::LongFields));
 }
 
 const ACK: u8 = 1;
@@ -279,10 +280,7 @@ async fn a_shutdown_fails_the_streams_that_the_server_has_not_taken() {
     let last = [0, 0, 0, 1, 0, 0, 0, 11];
     server.exchange(&frame(GOAWAY, 0, 0, &last)).await;
     let outcome = response_of(&mut later).await;
-    assert!(
-        matches!(outcome, Err(Failure::GoingAway(11))),
-        "{outcome:?}"
-    );
+    assert_matches!(outcome, Err(Failure::GoingAway(11)));
     server.exchange(&frame(DATA, END_STREAM, 1, b"a")).await;
     assert_eq!(response_of(&mut taken).await.unwrap().0, b"a");
 }
@@ -292,8 +290,8 @@ async fn bytes_before_a_reset_are_delivered_first() {
     let (mut server, [mut stream, _other]) = ByHand::new().await;
     let frames = [frame(DATA, 0, 1, b"a"), number(RST_STREAM, 1, 0)];
     server.exchange(&frames.concat()).await;
-    assert!(matches!(stream.receive().await, Ok(Received::Data(data)) if data == b"a"[..]));
-    assert!(matches!(stream.receive().await, Err(Failure::Reset(0))));
+    assert_matches!(stream.receive().await, Ok(Received::Data(data)) if data == b"a"[..]);
+    assert_matches!(stream.receive().await, Err(Failure::Reset(0)));
 }
 
 #[tokio::test(start_paused = true)]

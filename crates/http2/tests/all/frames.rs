@@ -3,6 +3,7 @@
 use crate::wire::*;
 use bytes::Bytes;
 use proptest::prelude::*;
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
@@ -103,7 +104,7 @@ fn a_violation_ends_the_connection_with_its_reason() {
         assert_eq!((last.kind, last.payload[7]), (GOAWAY, code), "{text}");
         let said = String::from_utf8_lossy(&last.payload[8..]);
         assert!(said.contains(text), "{said}, not {text}");
-        assert!(matches!(wire.ended, Some(Ended::Violation(_))), "{text}");
+        assert_matches!(wire.ended, Some(Ended::Violation(_)), "{text}");
     }
 }
 
@@ -291,7 +292,7 @@ fn a_shutdown_serves_the_streams_that_were_on_their_way() {
     assert!(wire.ended.is_none());
     drop(responder);
     assert_eq!(resets(&wire.send(&[])), [(1, 8)]);
-    assert!(matches!(wire.ended, Some(Ended::Drained)));
+    assert_matches!(wire.ended, Some(Ended::Drained));
 }
 
 /// Frames that are mostly valid, so that a connection lives long enough to get somewhere.

@@ -1,6 +1,7 @@
 //! Tests of a leader and of its learner. The test writes the messages of the other one.
 
 use super::*;
+use std::assert_matches;
 use tenet_base::Term;
 use tenet_proto::raftpb::{ConfChange, HardState};
 use tenet_raft::confchange::as_v2;
@@ -208,10 +209,7 @@ fn what_is_kept_has_a_limit() {
     let mut leader = Leader::sending();
     leader.write((limits::LOG_CATCH_UP_BYTES_MAX >> 20) + 1, 1 << 20);
     assert!(leader.kept() <= 2 * WINDOW);
-    assert!(matches!(
-        leader.notices.last(),
-        Some(Notice::TooFarBehind(LEARNER))
-    ));
+    assert_matches!(leader.notices.last(), Some(Notice::TooFarBehind(LEARNER)));
 }
 
 #[test]

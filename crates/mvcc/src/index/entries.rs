@@ -31,7 +31,7 @@ impl Widths {
         for numbers in entries.into_iter().map(columns) {
             bits = std::array::from_fn(|column| bits[column] | numbers[column]);
         }
-        Widths(bits.map(|bits| (u64::BITS - bits.leading_zeros()).div_ceil(8) as u8))
+        Widths(bits.map(|bits| bits.bit_width().div_ceil(8) as u8))
     }
 
     /// Writes a row. Up to a word behind it is overwritten.

@@ -110,7 +110,7 @@ fn field_bytes(len: usize) -> usize {
 }
 
 fn varint_bytes(value: u64) -> usize {
-    (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
+    (value | 1).bit_width().div_ceil(7) as usize
 }
 
 /// What is left to return.

@@ -54,15 +54,16 @@ fn decompose(text: &str) -> Result<(&str, BTreeMap<&str, &str>), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn options_follow_etcds_rules_for_every_type() {
-        assert!(matches!(TokenKind::parse("simple"), Ok(TokenKind::Simple)));
-        assert!(matches!(
+        assert_matches!(TokenKind::parse("simple"), Ok(TokenKind::Simple));
+        assert_matches!(
             TokenKind::parse("simple,ttl=x,more="),
             Ok(TokenKind::Simple)
-        ));
-        assert!(matches!(TokenKind::parse(""), Ok(TokenKind::None)));
+        );
+        assert_matches!(TokenKind::parse(""), Ok(TokenKind::None));
         for (text, reason) in [
             ("simple,", "option \"\" is not NAME=VALUE"),
             ("simple,ttl", "option \"ttl\" is not NAME=VALUE"),

@@ -85,7 +85,7 @@ impl PeerServer {
         match self.handler().hash_kv(revision).await {
             // As in etcd, only clients get the prefix.
             Err(text) => {
-                let text = text.strip_prefix("etcdserver: ").unwrap_or(&text);
+                let text = text.trim_prefix("etcdserver: ");
                 error(StatusCode::BAD_REQUEST, text)
             }
             Ok(hash) => {

@@ -1,6 +1,7 @@
 //! Tests of the calls between members that carry no Raft messages, from both ends.
 
 use crate::world::{CLUSTER, Member, answer, connect, read_until, request};
+use std::assert_matches;
 use std::time::Duration;
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision, Term};
 use tenet_member::Witness;
@@ -128,7 +129,7 @@ async fn errors_are_returned_with_their_cause() {
     assert_eq!(other, HashKvAnswer::OtherCluster);
     let nobody = [PeerUrl::parse("http://127.0.0.1:1").unwrap()];
     let error = client.members(&nobody).await.unwrap_err();
-    assert!(matches!(error, CallError::Connect(_)), "{error}");
+    assert_matches!(error, CallError::Connect(_));
     let secure = [PeerUrl::parse(&format!("https://{}", member.address)).unwrap()];
     let error = client.members(&secure).await.unwrap_err();
     assert!(error.to_string().contains("--peer-cert-file"), "{error}");

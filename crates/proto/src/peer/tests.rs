@@ -5,6 +5,7 @@ use super::*;
 use crate::raftpb::{ConfState, Entry, Snapshot, SnapshotMetadata};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use proptest::prelude::*;
+use std::assert_matches;
 use tenet_base::MemberId;
 use tenet_base::limits::{PEER_MESSAGE_BYTES_MAX, PEER_SNAPSHOT_MESSAGE_BYTES_MAX};
 
@@ -232,15 +233,12 @@ fn entries_without_end_are_refused_though_each_is_empty() {
             Err(error) => break error,
         }
     };
-    assert!(
-        matches!(
-            error,
-            StreamError::TooLong {
-                what: "a record of entries",
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        StreamError::TooLong {
+            what: "a record of entries",
+            ..
+        }
     );
     assert!(decoder.held_bytes() <= PEER_MESSAGE_BYTES_MAX + empty.len());
 }

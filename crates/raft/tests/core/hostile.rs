@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use prost::Message as _;
+use std::assert_matches;
 use tenet_base::{Index, MemberId};
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeV2, ConfState, Entry, EntryType, Message, MessageType, Snapshot,
@@ -265,10 +266,10 @@ fn an_acknowledgement_beyond_the_log_is_refused() {
         index: 5,
         ..from_two(MessageType::AppResp)
     };
-    assert!(matches!(
+    assert_matches!(
         refusal(Role::Leader, message),
         StepError::ImpossibleIndex { .. }
-    ));
+    );
 }
 
 #[test]
@@ -278,10 +279,7 @@ fn a_heartbeat_that_commits_what_is_not_here_is_refused() {
         ..from_two(MessageType::Heartbeat)
     };
     let error = refusal(Role::Follower, message);
-    assert!(
-        matches!(error, StepError::LostEntries { last: Index(3), .. }),
-        "{error}"
-    );
+    assert_matches!(error, StepError::LostEntries { last: Index(3), .. });
 }
 
 #[test]
@@ -302,15 +300,12 @@ fn entries_that_would_replace_committed_ones_are_refused() {
         .raft
         .step(message)
         .expect_err("the entries are refused");
-    assert!(
-        matches!(
-            error,
-            StepError::ForkedLog {
-                index: Index(3),
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        StepError::ForkedLog {
+            index: Index(3),
+            ..
+        }
     );
     let output = target.raft.take_output();
     let answers = output.append.map_or(0, |append| append.responses.len());
@@ -324,7 +319,7 @@ fn entries_that_would_replace_committed_ones_are_refused() {
 #[test]
 fn a_second_leader_of_a_term_is_refused() {
     let error = refusal(Role::Leader, from_two(MessageType::Heartbeat));
-    assert!(matches!(error, StepError::SecondLeader { .. }), "{error}");
+    assert_matches!(error, StepError::SecondLeader { .. });
 }
 
 #[test]
@@ -352,10 +347,7 @@ fn a_snapshot_with_an_impossible_configuration_is_refused() {
         .raft
         .step(message)
         .expect_err("the snapshot is refused");
-    assert!(
-        matches!(error, StepError::SnapshotConfState { .. }),
-        "{error}"
-    );
+    assert_matches!(error, StepError::SnapshotConfState { .. });
     assert_eq!(target.raft.status().last, Index(3), "the log is as it was");
 }
 
@@ -365,10 +357,10 @@ fn terms_that_leave_no_room_to_count_are_refused() {
         term: u64::MAX,
         ..from_two(MessageType::Vote)
     };
-    assert!(matches!(
+    assert_matches!(
         refusal(Role::Follower, message),
         StepError::ImpossibleTerm { .. }
-    ));
+    );
 }
 
 #[test]

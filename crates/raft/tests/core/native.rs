@@ -1,6 +1,7 @@
 //! Tests the native form: which messages may be sent when, and the effects of the driver's reports.
 
 use bytes::Bytes;
+use std::assert_matches;
 use tenet_base::{Index, MemberId, Term};
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 use tenet_raft::{
@@ -342,10 +343,7 @@ fn proposals_beyond_the_limit_are_refused_until_something_is_applied() {
     raft.propose(big())
         .expect("anything is taken when nothing is uncommitted");
     let refused = raft.propose(data(1)).expect_err("too much");
-    assert!(matches!(
-        refused,
-        ProposeError::TooMuchUncommitted { limit: 10, .. }
-    ));
+    assert_matches!(refused, ProposeError::TooMuchUncommitted { limit: 10, .. });
     settle(&mut raft);
     raft.propose(big()).expect("everything was applied");
 }
@@ -477,7 +475,7 @@ fn contexts_of_heartbeats_that_were_never_sent_confirm_nothing() {
         context: Bytes::from_static(b"short"),
         ..message(MessageType::HeartbeatResp, 2)
     };
-    assert!(matches!(raft.step(short), Err(StepError::Malformed { .. })));
+    assert_matches!(raft.step(short), Err(StepError::Malformed { .. }));
     let context = 1u64.to_le_bytes().to_vec().into();
     raft.step(Message {
         context,

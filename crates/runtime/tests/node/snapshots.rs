@@ -3,6 +3,7 @@
 use super::{get, options, put, value_of};
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
+use std::assert_matches;
 use std::path::Path;
 use tenet_base::MemberId;
 use tenet_bolt::{Content, Db};
@@ -293,7 +294,7 @@ async fn a_snapshot_for_a_peer_is_handed_out_only_with_its_first_piece() {
     for form in [Form::Entries, Form::File].repeat(10) {
         let mut snapshot = node.outgoing_snapshot(form).await.unwrap();
         let first = snapshot.pieces.try_recv();
-        assert!(matches!(first, Ok(Ok(_))), "{form:?}: {first:?}");
+        assert_matches!(first, Ok(Ok(_)), "{form:?}: {first:?}");
     }
     node.stop().await;
 }

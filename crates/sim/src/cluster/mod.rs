@@ -576,7 +576,7 @@ impl Cluster {
             Fault::Transfer => {
                 let to = self.nodes[other].id;
                 if let Some(member) = &mut self.nodes[at].member {
-                    member.transfer(OPERATOR, Some(to).filter(|_| other != at));
+                    member.transfer(OPERATOR, (other != at).then_some(to));
                 }
             }
             Fault::Lost | Fault::Repeated | Fault::Delayed | Fault::Cut => {

@@ -527,7 +527,7 @@ impl Trace {
         // Writing to a string cannot fail.
         let _ = line.write_fmt(text);
         // FNV-1a, continued over all lines.
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             self.digest = (self.digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
         if let Some(lines) = &mut self.lines {

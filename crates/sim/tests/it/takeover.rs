@@ -2,6 +2,7 @@
 //! it is taken over.
 
 use bytes::Bytes;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use tenet_base::disk::{Completion, Disk as _, DiskOp, DiskView, FilePath, Token};
 use tenet_base::memory_disk::MemoryScratch;
@@ -252,7 +253,7 @@ fn take_over(
             break result;
         }
     };
-    assert!(matches!(done, JobResult::Done { .. }), "{done:?}");
+    assert_matches!(done, JobResult::Done { .. });
     Ok(())
 }
 

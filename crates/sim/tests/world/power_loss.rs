@@ -99,9 +99,9 @@ impl<'a> Run<'a> {
         let mut sent = 0;
         while sent < self.script.writes.len() {
             let end = self.script.writes.len().min(sent + together);
-            for n in sent..end {
+            for (n, write) in (sent..).zip(&self.script.writes[sent..end]) {
                 member
-                    .write(n as u64, self.script.writes[n].clone())
+                    .write(n as u64, write.clone())
                     .expect("writes are valid");
             }
             sent = end;

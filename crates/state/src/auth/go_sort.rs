@@ -16,7 +16,7 @@ const DESCENDING: usize = 12;
 
 /// Sorts items into the order that Go gives them.
 pub(crate) fn sort<T>(items: &mut [T], less: impl Fn(&T, &T) -> bool) {
-    let bad_pivots_max = bits(items.len());
+    let bad_pivots_max = items.len().bit_width();
     quicksort(items, None, bad_pivots_max, &less);
 }
 
@@ -168,7 +168,7 @@ fn scatter<T>(items: &mut [T]) {
         random ^= random << 13;
         random ^= random >> 7;
         random ^= random << 17;
-        let other = (random % (1 << bits(length))) as usize;
+        let other = (random % (1 << length.bit_width())) as usize;
         items.swap(
             i,
             if other < length {
@@ -178,11 +178,6 @@ fn scatter<T>(items: &mut [T]) {
             },
         );
     }
-}
-
-/// The number of bits that a number takes.
-fn bits(number: usize) -> u32 {
-    usize::BITS - number.leading_zeros()
 }
 
 fn heap_sort<T>(items: &mut [T], less: &impl Fn(&T, &T) -> bool) {

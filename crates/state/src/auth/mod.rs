@@ -270,11 +270,9 @@ impl Auth {
         } else if let Some(r) = request.auth_role_grant_permission.as_deref() {
             self.role_grant(r)
                 .map(|()| Response::AuthRoleGrantPermission(h))
-        } else if let Some(r) = request.auth_role_revoke_permission.as_deref() {
-            self.role_revoke(r)
-                .map(|()| Response::AuthRoleRevokePermission(h))
         } else {
-            return None;
+            self.role_revoke(request.auth_role_revoke_permission.as_deref()?)
+                .map(|()| Response::AuthRoleRevokePermission(h))
         })
     }
 

@@ -3,6 +3,7 @@
 use super::{config, flushed, opened};
 use crate::{Applied, Config, Fatal, Response, State};
 use bytes::Bytes;
+use std::assert_matches;
 use tenet_base::{Index, LeaseId, MemberId, Term};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
@@ -580,10 +581,10 @@ fn entry_that_cannot_be_understood_is_fatal_and_changes_nothing() {
         ),
         ..none()
     };
-    assert!(matches!(
+    assert_matches!(
         m.try_apply(version("3.7")),
         Err(Fatal::BadClusterVersion { .. })
-    ));
+    );
     let higher = m.try_apply(version("3.8.0")).unwrap_err();
     assert!(higher.to_string().contains("3.8.0") && higher.to_string().contains("3.7.0"));
     assert_eq!(m.0.applied(), (Index::ZERO, Term::ZERO));

@@ -3,6 +3,7 @@
 use super::config;
 use crate::{Applied, Fatal, Response, State};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use tenet_base::Term;
 use tenet_proto::ApiError;
@@ -173,7 +174,7 @@ fn a_password_in_plain_text_stops_the_member() {
     let malformed = cluster.by("", add("not base64", ""));
     assert_eq!(malformed, Err(ApiError::NoPasswordUser));
     let plain = cluster.try_apply("", 0, add("", "plain"));
-    assert!(matches!(plain, Err(Fatal::UnhashedPassword { .. })));
+    assert_matches!(plain, Err(Fatal::UnhashedPassword { .. }));
 }
 
 #[test]

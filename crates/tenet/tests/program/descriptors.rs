@@ -1,6 +1,7 @@
 //! Tests of a member whose clients would take all of its file descriptors.
 
 use super::{PATIENCE, ctl, get, start_etcd};
+use std::assert_matches;
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::process::Command;
@@ -73,5 +74,5 @@ fn the_metrics_show_how_many_connections_are_left_beside_the_store() {
     // 150 descriptors are the member's, and a quarter of the rest the store's.
     assert_eq!(value("tenet_client_connections_limit"), Some(80));
     let used = value("tenet_client_connections_used");
-    assert!(matches!(used, Some(71..80)), "{used:?}");
+    assert_matches!(used, Some(71..80));
 }

@@ -60,7 +60,7 @@ impl<'a> Metadata<'a> {
     /// Parses the values. A token may begin with `Bearer `.
     pub(crate) fn parse(&self, caller: &Caller) -> CallMetadata {
         let token = self.token.or(self.authorization);
-        let token = token.map(|value| value.strip_prefix(b"Bearer ").unwrap_or(value));
+        let token = token.map(|value| value.trim_prefix(b"Bearer "));
         CallMetadata {
             requires_leader: self.leader == Some(b"true"),
             api_version: self.api_version.map(Box::from),

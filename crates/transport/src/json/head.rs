@@ -74,6 +74,7 @@ fn timeout(value: &HeaderValue) -> Result<Option<Duration>, Status> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use tenet_api::{Caller, Credentials};
 
     fn head(headers: &[(&'static str, &'static str)]) -> Result<Head, Status> {
@@ -111,6 +112,6 @@ mod tests {
         let metadata = head.metadata().parse(&caller);
         assert!(metadata.requires_leader && metadata.api_version.is_none());
         let credentials = metadata.credentials;
-        assert!(matches!(credentials, Credentials::Token(token) if token.text() == "secret"));
+        assert_matches!(credentials, Credentials::Token(token) if token.text() == "secret");
     }
 }

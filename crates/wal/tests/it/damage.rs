@@ -3,6 +3,7 @@
 
 use crate::memory_disk::MemoryDisk;
 use crate::script::{METADATA, Model, Script, Step, dir};
+use std::assert_matches;
 use tenet_base::disk::{DiskOp, FilePath};
 use tenet_base::world::SplitMix64;
 use tenet_base::{Index, Rng as _, Term};
@@ -184,7 +185,7 @@ fn a_flip_anywhere_but_in_padding_or_free_space_is_refused_or_costs_only_the_las
                             !unused,
                             "flip of {mask:02x} at {file}:{at} is harmless: {error}"
                         );
-                        assert!(matches!(error, WalError::Damaged { .. }), "{error}");
+                        assert_matches!(error, WalError::Damaged { .. });
                         refused += 1;
                     }
                 }
@@ -411,7 +412,7 @@ fn a_missing_or_foreign_segment_is_refused() {
     );
     let mut disk = log.disk.clone();
     disk.files.remove(&names[0]);
-    assert!(matches!(log.open(&disk), Err(WalError::BeginsAfter { .. })));
+    assert_matches!(log.open(&disk), Err(WalError::BeginsAfter { .. }));
     // The same segment from another log.
     let mut disk = log.disk.clone();
     let other = Log::new(3);
@@ -422,10 +423,8 @@ fn a_missing_or_foreign_segment_is_refused() {
         .find(|file| file.name().starts_with("0000000000000001"));
     disk.put(&names[1], other.disk.files[donor.unwrap()].clone());
     let error = log.open(&disk).unwrap_err();
-    assert!(
-        matches!(&error, WalError::Damaged { file, offset: 0, .. } if *file == names[1]),
-        "{error}"
-    );
+    assert_matches!(&error, WalError::Damaged { file, offset: 0, .. } if *file == names[1],
+        "{error}");
 }
 
 #[test]
@@ -452,8 +451,8 @@ fn a_store_of_another_history_is_refused() {
         }
     );
     let beyond = Some((Index(after.last() + 1), Term(right)));
-    assert!(matches!(
+    assert_matches!(
         open_with(&log.disk, &dir(), beyond, log.options),
         Err(WalError::EndsBefore { .. })
-    ));
+    );
 }

@@ -3,6 +3,7 @@
 use crate::memory_disk::MemoryDisk;
 use crate::script::{METADATA, dir};
 use bytes::Bytes;
+use std::assert_matches;
 use tenet_base::disk::{DiskOp, FilePath};
 use tenet_base::{Index, Term, crc};
 use tenet_proto::raftpb::{ConfState, Entry, HardState};
@@ -160,10 +161,7 @@ fn a_batch_is_one_write_and_one_sync_and_a_commit_index_alone_is_neither() {
         commit: 0,
     };
     assert!(writer.save(Some(&state), &entries, &mut ops));
-    assert!(matches!(
-        ops[..],
-        [DiskOp::Write { .. }, DiskOp::SyncData { .. }]
-    ));
+    assert_matches!(ops[..], [DiskOp::Write { .. }, DiskOp::SyncData { .. }]);
     // The segment is now half full.
     assert!(writer.wants_next() && writer.has_room(100));
 
@@ -181,10 +179,7 @@ fn a_batch_is_one_write_and_one_sync_and_a_commit_index_alone_is_neither() {
     assert_eq!(writer.hard_state().commit, 80);
 
     writer.flush(&mut ops);
-    assert!(matches!(
-        ops[..],
-        [DiskOp::Write { .. }, DiskOp::SyncData { .. }]
-    ));
+    assert_matches!(ops[..], [DiskOp::Write { .. }, DiskOp::SyncData { .. }]);
     writer.flush(&mut ops);
     assert_eq!(ops.len(), 2, "there is nothing to flush twice");
 
@@ -196,10 +191,7 @@ fn a_batch_is_one_write_and_one_sync_and_a_commit_index_alone_is_neither() {
         commit: 80,
     };
     assert!(writer.save(Some(&state), &[], &mut ops));
-    assert!(matches!(
-        ops[..],
-        [DiskOp::Write { .. }, DiskOp::SyncData { .. }]
-    ));
+    assert_matches!(ops[..], [DiskOp::Write { .. }, DiskOp::SyncData { .. }]);
 }
 
 #[test]

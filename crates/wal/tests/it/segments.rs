@@ -1,6 +1,7 @@
 //! Starting, preparing and releasing segments, and reading entries back from them.
 
 use crate::script::{Script, dir};
+use std::assert_matches;
 use std::collections::BTreeSet;
 use tenet_base::disk::{DiskOp, FilePath};
 use tenet_base::world::SplitMix64;
@@ -163,7 +164,7 @@ fn released_segments_go_oldest_first_and_the_rest_opens_at_the_floor() {
         assert_eq!(removals, before.len() - after.len());
         for pair in ops.windows(2) {
             if matches!(pair[0], DiskOp::Remove { .. }) {
-                assert!(matches!(pair[1], DiskOp::SyncDir { .. }), "{pair:?}");
+                assert_matches!(pair[1], DiskOp::SyncDir { .. }, "{pair:?}");
             }
         }
 
@@ -176,13 +177,13 @@ fn released_segments_go_oldest_first_and_the_rest_opens_at_the_floor() {
             script.position_at(index).conf_state
         );
         assert_eq!(opened.writer.last_index(), Index(script.model.last()));
-        assert!(matches!(
+        assert_matches!(
             open_with(&script.disk, &dir(), None, script.options),
             Err(WalError::BeginsAfter {
                 applied: Index(0),
                 ..
             })
-        ));
+        );
     }
 }
 

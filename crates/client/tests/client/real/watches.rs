@@ -1,5 +1,6 @@
 //! Tests of watches.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -121,10 +122,7 @@ async fn a_watch_reports_a_compaction_and_continues() {
     let ending = options().from_revision(2).end_when_compacted();
     let mut watch = client.watch(ending).await.unwrap();
     let ended = soon(watch.next()).await;
-    assert!(
-        matches!(ended, Err(WatchError::Compacted { compact_revision, .. }) if compact_revision == revision),
-        "{ended:?}"
-    );
+    assert_matches!(ended, Err(WatchError::Compacted { compact_revision, .. }) if compact_revision == revision);
 }
 
 #[tokio::test]

@@ -99,7 +99,7 @@ fn memory_bytes(session: &Session, when: &str) -> Result<f64, Failure> {
 }
 
 async fn read_memory_bytes(endpoint: &str) -> Result<f64, String> {
-    let address = endpoint.strip_prefix("http://").unwrap_or(endpoint);
+    let address = endpoint.trim_prefix("http://");
     let address = address.split('/').next().unwrap_or(address);
     let metrics = fetch(address).await.map_err(|error| {
         let url = tenet_cli::go::quote(&format!("http://{address}/metrics"));

@@ -235,7 +235,7 @@ async fn interactive(
             let text = "error reading watch request line: EOF";
             return Err(Failure::new(Exit::InvalidInput, text));
         };
-        let line = String::from_utf8_lossy(&line).into_owned();
+        let line = String::from_utf8_lossy_owned(line);
         let words = words(&line)?;
         match words.first().map(Vec::as_slice) {
             None => complain(&format!(

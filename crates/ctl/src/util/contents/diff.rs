@@ -184,7 +184,7 @@ fn lines(out: &mut impl Write, old: Option<&KeyValue>, new: Option<&KeyValue>) -
                 writeln!(text, "(lease {:x})", kv.lease)?;
             }
         }
-        Ok::<_, std::io::Error>(String::from_utf8_lossy(&text).into_owned())
+        Ok::<_, std::io::Error>(String::from_utf8_lossy_owned(text))
     };
     let (old, new) = (text(old)?, text(new)?);
     let diff = TextDiff::from_lines(&old, &new);

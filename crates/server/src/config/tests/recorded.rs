@@ -139,7 +139,7 @@ fn normalise(stream: &str, line: &str, folder: &str) -> Option<String> {
     let line = line.replace(folder, FOLDER);
     let Ok(Value::Object(mut fields)) = serde_json::from_str::<Value>(&line) else {
         // The text of a panic is on its first line.
-        let text = line.strip_prefix("panic: ").unwrap_or(&line);
+        let text = line.trim_prefix("panic: ");
         return (!text.is_empty()).then(|| format!("{stream} {text}"));
     };
     let text = |fields: &Map<String, Value>, key: &str| {
