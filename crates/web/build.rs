@@ -147,7 +147,7 @@ fn npm(folder: &Path, arguments: &str) -> io::Result<()> {
         .spawn()
         .map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => {
-                io::Error::other("npm not found; install Node.js 20 or later")
+                io::Error::other("npm not found; install Node.js 26 or later")
             }
             _ => error,
         })?;

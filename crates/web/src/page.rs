@@ -15,7 +15,7 @@ pub(crate) static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/page.rs")
 /// The response if the page is not part of this build.
 pub(crate) const MISSING: &str = "\
 This server was built without the console and the page of the Raft lab.\n\n\
-To get them, install Node.js 20 or later with npm, and build again:\n\n\
+To get them, install Node.js 26 or later with npm, and build again:\n\n\
     TENET_CONSOLE=build cargo build --release\n\n\
 Without the page, `tenet lab --print FILE` runs an input and prints its events.\n";
 
