@@ -1,10 +1,22 @@
-// Prints the types of Kubernetes for the crate `kubernetes`.
+// Brings the table of the types in the crate `kubernetes` up to date.
 package main
 
 import (
-	"fmt"
+	"log"
+	"os"
 
 	"tenet.test/kubernetes/types"
 )
 
-func main() { fmt.Print(types.Text()) }
+const tablePath = "../../crates/kubernetes/src/types.txt"
+
+func main() {
+	earlier, err := os.ReadFile(tablePath)
+	if err != nil {
+		log.Fatal(err)
+	}
+	table := types.KeepRetired(types.Text(), string(earlier))
+	if err := os.WriteFile(tablePath, []byte(table), 0o644); err != nil {
+		log.Fatal(err)
+	}
+}

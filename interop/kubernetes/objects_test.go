@@ -18,7 +18,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
-	apiextensions "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -26,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"sigs.k8s.io/randfill"
 
+	apiextensions "k8s.io/apiextensions-api/pkg/apis/apiextensions/v1"
 	"tenet.test/kubernetes/types"
 )
 
@@ -38,7 +38,7 @@ func filler(random *rand.Rand) *randfill.Filler {
 	return randfill.New().RandSource(random).NilChance(0.5).NumElements(0, 3).MaxDepth(12).Funcs(
 		func(to *meta.TypeMeta, _ randfill.Continue) { *to = meta.TypeMeta{} },
 		func(to *runtime.RawExtension, _ randfill.Continue) { to.Raw = inner },
-		func(to *meta.FieldsV1, _ randfill.Continue) { to.Raw = inner },
+		func(to *meta.FieldsV1, _ randfill.Continue) { to.SetRawBytes(inner) },
 		func(to *apiextensions.JSON, _ randfill.Continue) { to.Raw = inner },
 		func(to *resource.Quantity, c randfill.Continue) {
 			*to = *resource.NewMilliQuantity(c.Int63n(100_000), resource.DecimalSI)
@@ -182,7 +182,7 @@ func show(t *testing.T, tenet, path, prefix string) map[string]json.RawMessage {
 		t.Fatal(err)
 	}
 	shown := map[string]json.RawMessage{}
-	for _, line := range bytes.Split(bytes.TrimSpace(out), []byte("\n")) {
+	for line := range bytes.SplitSeq(bytes.TrimSpace(out), []byte("\n")) {
 		var record struct {
 			Key    string          `json:"key"`
 			Object json.RawMessage `json:"object"`
@@ -218,11 +218,24 @@ func canonical(t *testing.T, text []byte) string {
 
 // TestTypesAreCurrent fails if the crate's table differs from what this module makes.
 func TestTypesAreCurrent(t *testing.T) {
-	table, err := os.ReadFile("../../crates/kubernetes/src/types.txt")
+	table, err := os.ReadFile(tablePath)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(table) != types.Text() {
-		t.Fatal("crates/kubernetes/src/types.txt is stale: run `go run . > ../../crates/kubernetes/src/types.txt` here")
+	if string(table) != types.KeepRetired(types.Text(), string(table)) {
+		t.Fatal("crates/kubernetes/src/types.txt is stale: run `go run .` here")
+	}
+}
+
+func TestRetiredKindsAndFieldsAreKeptWithTheirTypes(t *testing.T) {
+	const (
+		earlier = "kind v1 Old Old\nkind v1 Pod Pod\ntype Old\ntype Unused\n" +
+			"type Pod\n1 name Unused\n2 gone []Gone?\ntype Gone\n1 inner *Inner\ntype Inner\n1 n int\n"
+		now  = "kind v1 Pod Pod\ntype Pod\n1 name string\n21 added bool\n"
+		want = "kind v1 Pod Pod\nkind v1 Old Old\ntype Pod\n1 name string\n21 added bool\n2 gone []Gone?\n" +
+			"type Old\ntype Gone\n1 inner *Inner\ntype Inner\n1 n int\n"
+	)
+	if got := types.KeepRetired(now, earlier); got != want {
+		t.Fatalf("got\n%s\nwant\n%s", got, want)
 	}
 }
