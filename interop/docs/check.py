@@ -26,8 +26,6 @@ cannot be run has the comment `<!-- not run: reason -->` before it.
   any characters, and one blank for any number of them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Tests that CoreDNS answers with the records in the store: addresses, services, texts, leases."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import signal

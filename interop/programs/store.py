@@ -1,7 +1,5 @@
 """What the tests of programs share: the store, processes that end with the test, waiting."""
 
-from __future__ import annotations
-
 import argparse
 import base64
 import contextlib

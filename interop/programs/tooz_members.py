@@ -1,7 +1,5 @@
 """Tests locks and groups of tooz between processes. Its driver calls the store with JSON over HTTP."""
 
-from __future__ import annotations
-
 import contextlib
 import multiprocessing
 import signal

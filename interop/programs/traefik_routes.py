@@ -1,7 +1,5 @@
 """Tests that Traefik takes its routes from the store: changes, deletions, and over restarts."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 import threading

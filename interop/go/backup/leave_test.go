@@ -139,7 +139,7 @@ func TestEtcdutlOnDirectoriesOfEtcd(t *testing.T) {
 // told returns the messages on standard error, without times, places and what bbolt says.
 func told(stderr string) string {
 	var lines []string
-	for _, line := range strings.Split(stderr, "\n") {
+	for line := range strings.SplitSeq(stderr, "\n") {
 		parts := strings.Split(line, "\t")
 		switch {
 		case len(parts) == 1:

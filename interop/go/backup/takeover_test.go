@@ -217,7 +217,7 @@ func TestOlderVersions(t *testing.T) {
 // leader sends it a snapshot.
 func TestAnOlderMemberGetsASnapshot(t *testing.T) {
 	tested, _ := sides(t)
-	for _, path := range strings.Fields(os.Getenv("OLDER")) {
+	for path := range strings.FieldsSeq(os.Getenv("OLDER")) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			c := server.Unstarted(t, []string{path, tested.server, tested.server}, server.Options{})
 			for at := 1; at < 3; at++ {

@@ -147,10 +147,8 @@ func TestLockExcludesClientsMutexes(t *testing.T) {
 		guard.Unlock()
 	}
 	var group sync.WaitGroup
-	for worker := 0; worker < 8; worker++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+	for worker := range 8 {
+		group.Go(func() {
 			session, err := concurrency.NewSession(b.client, concurrency.WithContext(b.ctx))
 			if err != nil {
 				t.Error(err)
@@ -158,7 +156,7 @@ func TestLockExcludesClientsMutexes(t *testing.T) {
 			}
 			defer session.Close()
 			mutex := concurrency.NewMutex(session, b.Name())
-			for turn := 0; turn < 10; turn++ {
+			for range 10 {
 				if worker%2 == 0 {
 					if err := mutex.Lock(b.ctx); err != nil {
 						t.Error(err)
@@ -182,7 +180,7 @@ func TestLockExcludesClientsMutexes(t *testing.T) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	group.Wait()
 	if most != 1 || entered != 80 {

@@ -39,7 +39,7 @@ func dialer(conn net.Conn, processes []int) (int, bool) {
 
 // inodeOf returns the inode of a socket of this machine from the kernel's table, by its ports.
 func inodeOf(table string, local, remote int) string {
-	for _, line := range strings.Split(table, "\n") {
+	for line := range strings.SplitSeq(table, "\n") {
 		fields := strings.Fields(line)
 		if len(fields) > 9 && port(fields[1]) == local && port(fields[2]) == remote {
 			return fields[9]

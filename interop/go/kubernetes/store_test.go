@@ -62,7 +62,7 @@ func TestCreateUpdateAndDeleteAreOptimistic(t *testing.T) {
 func TestListCountAndKeys(t *testing.T) {
 	b := newBench(t)
 	const keys = 1_234
-	for n := 0; n < keys; n++ {
+	for n := range keys {
 		b.create(fmt.Sprintf("%04d", n), strings.Repeat("v", 100))
 	}
 	at := b.revision()
@@ -103,7 +103,7 @@ func TestListByStream(t *testing.T) {
 	b := newBench(t)
 	const keys = 700
 	var last int64
-	for n := 0; n < keys; n++ {
+	for n := range keys {
 		last = b.create(fmt.Sprintf("%04d", n), strings.Repeat("v", 3_000))
 	}
 	kv := pb.NewKVClient(b.client.ActiveConnection())
@@ -153,7 +153,7 @@ func TestListByStream(t *testing.T) {
 
 func TestLargeAnswers(t *testing.T) {
 	b := newBench(t)
-	for n := 0; n < 8; n++ {
+	for n := range 8 {
 		b.create(fmt.Sprint(n), strings.Repeat("v", 1_000_000))
 	}
 	list, err := b.client.Kubernetes.List(b.ctx, b.prefix, kubernetes.ListOptions{})

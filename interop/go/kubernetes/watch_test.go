@@ -71,7 +71,7 @@ func TestWatchFromAList(t *testing.T) {
 		}
 	}
 	// It also arrives on request, which a consistent list from the cache needs.
-	for n := 0; n < 20; n++ {
+	for n := range 20 {
 		key := fmt.Sprintf("/registry/elsewhere/%d", n)
 		other, err := b.client.Put(b.ctx, key, "v")
 		if err != nil {
@@ -103,7 +103,7 @@ func TestProgressIsNeverAhead(t *testing.T) {
 	wrote := make(chan int64, puts)
 	go func() {
 		defer close(wrote)
-		for n := 0; n < puts; n++ {
+		for n := range puts {
 			put, err := b.client.Kubernetes.OptimisticPut(b.ctx, fmt.Sprintf("%s%d", b.prefix, n), []byte("v"), 0, kubernetes.PutOptions{})
 			if err != nil {
 				t.Error(err)

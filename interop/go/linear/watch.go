@@ -3,6 +3,7 @@ package linear
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"tenet.test/interop/lines"
 )
@@ -61,8 +62,8 @@ func (h *history) watches(all []lines.Line, last *state) *watches {
 
 func reversed(events []lines.Event) []lines.Event {
 	back := make([]lines.Event, 0, len(events))
-	for i := len(events) - 1; i >= 0; i-- {
-		back = append(back, events[i])
+	for _, event := range slices.Backward(events) {
+		back = append(back, event)
 	}
 	return back
 }

@@ -30,7 +30,7 @@ func TestRejectionsAreTheSame(t *testing.T) {
 	e.removed[9] = true
 	e.mu.Unlock()
 	message := func(to uint64) string {
-		bytes, err := proto.Marshal(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(5), To: proto.Uint64(to), Term: proto.Uint64(1)})
+		bytes, err := proto.Marshal(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(5), To: new(to), Term: proto.Uint64(1)})
 		if err != nil {
 			t.Fatal(err)
 		}

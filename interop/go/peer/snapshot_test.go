@@ -18,11 +18,11 @@ import (
 
 func announced(from, to, index uint64) *raftpb.Message {
 	return &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: proto.Uint64(from), To: proto.Uint64(to), Term: proto.Uint64(3),
+		Type: raftpb.MsgSnap.Enum(), From: new(from), To: new(to), Term: proto.Uint64(3),
 		Snapshot: &raftpb.Snapshot{
 			Data: []byte(`{"Root":null}`),
 			Metadata: &raftpb.SnapshotMetadata{
-				Index: proto.Uint64(index), Term: proto.Uint64(3),
+				Index: new(index), Term: proto.Uint64(3),
 				ConfState: &raftpb.ConfState{Voters: []uint64{theirID, ourID}},
 			},
 		},

@@ -12,7 +12,7 @@ import (
 )
 
 func entry(kind raftpb.EntryType, term, index uint64, data string) *raftpb.Entry {
-	e := &raftpb.Entry{Term: proto.Uint64(term), Index: proto.Uint64(index)}
+	e := &raftpb.Entry{Term: new(term), Index: new(index)}
 	if kind != raftpb.EntryNormal {
 		e.Type = kind.Enum()
 	}
@@ -26,7 +26,7 @@ func entry(kind raftpb.EntryType, term, index uint64, data string) *raftpb.Entry
 // sets.
 func everyKind(from, to uint64) []*raftpb.Message {
 	of := func(kind raftpb.MessageType) *raftpb.Message {
-		return &raftpb.Message{Type: kind.Enum(), From: proto.Uint64(from), To: proto.Uint64(to), Term: proto.Uint64(3)}
+		return &raftpb.Message{Type: kind.Enum(), From: new(from), To: new(to), Term: proto.Uint64(3)}
 	}
 	prop := of(raftpb.MsgProp)
 	prop.Term = nil
@@ -39,11 +39,11 @@ func everyKind(from, to uint64) []*raftpb.Message {
 	appResp := of(raftpb.MsgAppResp)
 	appResp.Index = proto.Uint64(10)
 	reject := of(raftpb.MsgAppResp)
-	reject.Index, reject.LogTerm, reject.Reject, reject.RejectHint = proto.Uint64(9), proto.Uint64(2), proto.Bool(true), proto.Uint64(4)
+	reject.Index, reject.LogTerm, reject.Reject, reject.RejectHint = proto.Uint64(9), proto.Uint64(2), new(true), proto.Uint64(4)
 	vote := of(raftpb.MsgVote)
 	vote.LogTerm, vote.Index, vote.Context = proto.Uint64(2), proto.Uint64(7), []byte("CampaignTransfer")
 	voteResp := of(raftpb.MsgVoteResp)
-	voteResp.Reject = proto.Bool(true)
+	voteResp.Reject = new(true)
 	beat := of(raftpb.MsgHeartbeat)
 	beat.Commit, beat.Context = proto.Uint64(0), []byte("12345678")
 	beatResp := of(raftpb.MsgHeartbeatResp)
@@ -135,8 +135,8 @@ func appends(from, to uint64, count int) []*raftpb.Message {
 			index /= 2
 		}
 		m := &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: proto.Uint64(from), To: proto.Uint64(to), Term: proto.Uint64(term),
-			LogTerm: proto.Uint64(logTerm), Index: proto.Uint64(index), Commit: proto.Uint64(uint64(i)),
+			Type: raftpb.MsgApp.Enum(), From: new(from), To: new(to), Term: new(term),
+			LogTerm: new(logTerm), Index: new(index), Commit: new(uint64(i)),
 		}
 		for range i % 4 {
 			index++
@@ -178,8 +178,8 @@ func TestBrokenStreamsAreReopened(t *testing.T) {
 		connected(o, e)
 		beat := func(from, to uint64) *raftpb.Message {
 			return &raftpb.Message{
-				Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(from), To: proto.Uint64(to),
-				Term: proto.Uint64(uint64(100 + round)),
+				Type: raftpb.MsgHeartbeat.Enum(), From: new(from), To: new(to),
+				Term: new(uint64(100 + round)),
 			}
 		}
 		arrived := func(messages []*raftpb.Message) bool {

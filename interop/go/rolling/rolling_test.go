@@ -142,7 +142,7 @@ func moveLeader(t *testing.T, c *server.Cluster, leader *clientv3.Client, at int
 // olderEtcd returns the path of etcd 3.6.
 func olderEtcd(t *testing.T) string {
 	t.Helper()
-	for _, path := range strings.Fields(os.Getenv("OLDER")) {
+	for path := range strings.FieldsSeq(os.Getenv("OLDER")) {
 		if release(path) == "3.6" {
 			return path
 		}

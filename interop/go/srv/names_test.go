@@ -75,7 +75,7 @@ func (s *nameServer) serve() {
 func (s *nameServer) answer(query dnsmessage.Message) dnsmessage.Message {
 	question := query.Questions[0]
 	response := dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true},
+		ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true,
 		Questions: query.Questions,
 	}
 	name := strings.ToLower(question.Name.String())

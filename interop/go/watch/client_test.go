@@ -26,7 +26,7 @@ func TestResumeAcrossRestarts(t *testing.T) {
 	}
 	const puts = 300
 	go func() {
-		for n := 0; n < puts; n++ {
+		for n := range puts {
 			key := fmt.Sprintf("k/%d", n)
 			for {
 				// A failed put may have been applied. The condition keeps it from being applied twice.
@@ -75,10 +75,10 @@ func TestResumeAcrossRestarts(t *testing.T) {
 func TestManyWatchesOnOneStream(t *testing.T) {
 	b := newBench(t)
 	const watches = 2_000
-	for n := 0; n < watches; n++ {
+	for n := range watches {
 		b.create(&pb.WatchCreateRequest{Key: b.key(fmt.Sprint(n))})
 	}
-	for n := 0; n < watches; n++ {
+	for n := range watches {
 		if created := b.next(); !created.Created || created.WatchId != int64(n) {
 			t.Fatalf("got %v, want watch %d", created, n)
 		}
@@ -121,17 +121,15 @@ func TestSlowReaderMissesNothing(t *testing.T) {
 	const puts, writers = 20_000, 20
 	value := string(make([]byte, 1000))
 	var group sync.WaitGroup
-	for w := 0; w < writers; w++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
-			for n := 0; n < puts/writers; n++ {
+	for w := range writers {
+		group.Go(func() {
+			for range puts / writers {
 				if _, err := client.Put(ctx, fmt.Sprintf("k/%d", w), value); err != nil {
 					t.Error(err)
 					return
 				}
 			}
-		}()
+		})
 	}
 	last := int64(0)
 	check := func(revision int64) {

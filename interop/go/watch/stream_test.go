@@ -138,11 +138,11 @@ func TestRanges(t *testing.T) {
 	} {
 		b.put(step.key + "=1")
 		ids := map[string]bool{}
-		for range strings.Fields(step.want) {
+		for range strings.FieldsSeq(step.want) {
 			text, _, _ := strings.Cut(b.show(b.next()), " ")
 			ids[text] = true
 		}
-		for _, id := range strings.Fields(step.want) {
+		for id := range strings.FieldsSeq(step.want) {
 			if !ids[id] {
 				t.Errorf("put of %q reached %v, want %s", step.key, ids, step.want)
 			}
@@ -237,7 +237,7 @@ func TestProgressNotifications(t *testing.T) {
 	b.want("0 at +1", "0 at +1")
 	b.cancel(0)
 	b.want("0 at +1 canceled")
-	for i := 0; i < 3; i++ {
+	for range 3 {
 		b.silent()
 	}
 }
@@ -254,7 +254,7 @@ func TestFragments(t *testing.T) {
 	a := "[PUT a=(700000 bytes)@+1+2v2"
 	c := "[PUT b=(700000 bytes)@+1+2v2"
 	found := map[string]bool{}
-	for i := 0; i < 3; i++ {
+	for range 3 {
 		found[b.show(b.next())] = true
 	}
 	for _, want := range []string{
