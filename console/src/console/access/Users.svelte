@@ -142,7 +142,13 @@
           type="checkbox"
           value={name}
           disabled={name === ROOT && isNeeded(draft.name)}
-          bind:group={draft.wanted}
+          bind:checked={
+            () => draft.wanted.includes(name),
+            (isWanted) =>
+              (draft.wanted = isWanted
+                ? [...draft.wanted, name]
+                : draft.wanted.filter((role) => role !== name))
+          }
         />
         {name}
       </label>

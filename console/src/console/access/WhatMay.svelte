@@ -65,8 +65,8 @@
     </div>
     <p class="row" role="status">
       {#each key ? (["read", "write"] as const) : [] as action (action)}
-        {@const used = new Set(
-          covering(grants, action, key, isPrefix ? prefixEnd(key) : "").map(({ role }) => role),
+        {const used = $derived(
+          new Set(covering(grants, action, key, isPrefix ? prefixEnd(key) : "").map(({ role }) => role)),
         )}
         <span class="badge {used.size ? 'good' : 'bad'}">
           {used.size

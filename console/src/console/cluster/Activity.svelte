@@ -46,7 +46,7 @@
 </script>
 
 {#snippet directory({ name }: Counted)}
-  {@const prefix = show(fromWire(name))}
+  {const prefix = $derived(show(fromWire(name)))}
   <td class="mono"><a href={href("keys", { prefix })}>{prefix || "(no prefix)"}</a></td>
 {/snippet}
 
@@ -66,7 +66,7 @@
   {/snippet}
   <Problem error={top.error ?? sizes.error} />
   {#if top.value}
-    {@const { requests, directories = [], users = [], clients = [] } = top.value}
+    {const { requests, directories = [], users = [], clients = [] } = $derived(top.value)}
     <p class="soft">Requests to this member only, averaged over the last {duration(windowMs)}.</p>
     <div class="beside">
       <Trend

@@ -97,7 +97,7 @@
   ></div>
   <ul class="row small figures" bind:this={legend}>
     {#each series as { name, values }, index (index)}
-      {@const value = values[pointed ?? -1] ?? null}
+      {const value = $derived(values[pointed ?? -1] ?? null)}
       <li class="term-{COLOURS[index % COLOURS.length]}" hidden={values.every((value) => value === null)}>
         ● {name}{value === null ? "" : `: ${formatY(value)}`}
       </li>

@@ -51,7 +51,7 @@
       </p>
       {#if status}
         <p>The history reaches from revision <strong>{oldest}</strong> to <strong>{newest}</strong>.</p>
-        {@const quota = Number(status.dbSizeQuota)}
+        {const quota = $derived(Number(status.dbSizeQuota))}
         <Bar
           share={Number(status.dbSizeInUse) / quota}
           text="{size(status.dbSizeInUse)} in use{quota > 0 ? ` of ${size(quota)}` : ''}"

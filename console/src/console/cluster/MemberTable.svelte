@@ -16,14 +16,14 @@
 <div class="card">
   <Table label="Members" columns={session.isRoot ? [...COLUMNS, ""] : COLUMNS}>
     {#each members as member (member.id)}
-      {@const { name, status } = member}
+      {const { name, status } = $derived(member)}
       <tr>
         <th scope="row">
           {name} <span class="soft small">{member.member.name ? hexId(member.id) : "never started"}</span>
           <div class="soft small">{(member.member.clientURLs ?? member.member.peerURLs).join(" ")}</div>
         </th>
         <td>
-          <span class="badge" class:good={member.isLeader} class:bad={!member.isUp}>{member.role}</span>
+          <span class={["badge", { good: member.isLeader, bad: !member.isUp }]}>{member.role}</span>
         </td>
         <td class="number">{status?.header ? plural(member.behind, "entry", "entries") : "–"}</td>
         <td class="number">{status?.version ?? "–"}</td>

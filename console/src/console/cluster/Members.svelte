@@ -26,7 +26,7 @@
   {#if overview.error}
     <Problem error={overview.error} />
   {:else if overview.value}
-    {@const { members } = overview.value}
+    {const { members } = $derived(overview.value)}
     <Quorum {members} />
     <MemberTable {members} changed={overview.reload} />
     <Advice overview={overview.value} changed={overview.reload} />

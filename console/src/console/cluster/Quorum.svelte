@@ -37,7 +37,7 @@
         <div class="row">
           {#each seats as { id, name, isUp, isLeader } (id)}
             <div class="seat">
-              <span class="disc {isUp ? 'good' : 'bad'}" class:leader={isLeader}>
+              <span class={["disc", isUp ? "good" : "bad", { leader: isLeader }]}>
                 <Icon name={isLeader ? "crown" : isUp ? "check" : "close"} />
               </span>
               <span class="cut">{name}</span>

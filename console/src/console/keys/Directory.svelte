@@ -57,7 +57,7 @@
   }
 </script>
 
-<h2 class:mono={prefix}>{show(prefix) || "All keys"}</h2>
+<h2 class={{ mono: prefix }}>{show(prefix) || "All keys"}</h2>
 <Problem error={counted.error} retry={onchange} />
 <p class="soft">
   {counted.value ? keys : "Keys"} at revision {revision}. Choose one to see its value and its history.

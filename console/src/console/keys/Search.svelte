@@ -103,7 +103,7 @@
       </code>.
     </Empty>
   {:else if !search.error || search.searched}
-    {@const { matches, searched, keys, state } = search}
+    {const { matches, searched, keys, state } = $derived(search)}
     <Panes>
       {#snippet head()}
         <span class="figures" role="status" aria-busy={state === "running"}>
@@ -125,7 +125,7 @@
               route.set({ key: show(fromWire(matches[index]!.key)), version: null, base: null })}
           >
             {#snippet row(index)}
-              {@const match = matches[index]!}
+              {const match = $derived(matches[index]!)}
               <KeyEnd key={fromWire(match.key)} />
               {#if match.in_value}
                 <span class="mono cut soft excerpt">

@@ -86,7 +86,7 @@
   onrange={(first, last) => (inView = [first, last])}
 >
   {#snippet row(number)}
-    {@const { branch, child, isOpen } = tree.at(number)}
+    {const { branch, child, isOpen } = $derived(tree.at(number))}
     <span class="twist soft" style:margin-left={indentOf(branch)}>
       {#if child?.isBranch}<Icon name={isOpen ? "down" : "right"} />{/if}
     </span>

@@ -56,7 +56,7 @@
         onrange={(first, last) => (range = [first, last + 1])}
       >
         {#snippet row(index)}
-          {@const lease = leases.value?.find(({ id }) => id === ids[index])}
+          {const lease = $derived(leases.value?.find(({ id }) => id === ids[index]))}
           <span class="mono id">{hexId(ids[index]!)}</span>
           {#if lease}<Countdown {lease} />{/if}
           {#if lease?.keys?.[0]}

@@ -64,7 +64,7 @@
     <Copy text={etcdctl(`watch --prefix -- ${shellWord(prefix)}`)} label="Copy the etcdctl line" />
   {/snippet}
   <div class="row">
-    <button class="button" class:main={feed.isPaused} onclick={toggle}>
+    <button class={["button", { main: feed.isPaused }]} onclick={toggle}>
       <Icon name={feed.isPaused ? "play" : "pause"} />{feed.isPaused ? "Resume" : "Pause"}
     </button>
     <input
@@ -105,7 +105,7 @@
         bind:selected={() => selected, choose}
       >
         {#snippet row(index)}
-          {@const event = events[index]!}
+          {const event = $derived(events[index]!)}
           <span class="soft small figures wide">{clock(event.unixMs)}</span>
           <span class="soft small figures wide">rev {event.revision}</span>
           <span class="kind"><span class="badge {TONES[event.kind]}">{event.kind}</span></span>

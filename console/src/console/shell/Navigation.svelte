@@ -24,7 +24,7 @@
 
 <nav aria-label="Pages">
   {#each pages as page, index (page.name)}
-    {@const isCurrent = page === currentPage()}
+    {const isCurrent = $derived(page === currentPage())}
     {#if page.group !== pages[index - 1]?.group}<p class="soft small">{page.group}</p>{/if}
     <a href={href(page.name)} aria-current={isCurrent ? "page" : undefined} {@attach isCurrent && reveal}>
       <Icon name={page.icon} />{page.title}

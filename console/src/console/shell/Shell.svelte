@@ -57,7 +57,7 @@
 <svelte:window onkeydowncapture={pressed} />
 
 <div class="shell">
-  <header class="row" class:writable={session.writable}>
+  <header class={["row", { writable: session.writable }]}>
     <a class="brand row" href={href("")}><img src="/lab/icon.svg" alt="" width="24" height="24" />Tenet</a>
     <button class="button find" title="Go to a key or run a command" onclick={() => (palette = true)}>
       <Icon name="search" /><span class="wide">Go to a key or run a command</span><kbd class="wide">
@@ -71,8 +71,7 @@
     </span>
     <span class="soft small figures wide">{location.host} · revision {status.header.revision}</span>
     <button
-      class="button"
-      class:warn={session.writable}
+      class={["button", { warn: session.writable }]}
       onclick={() => (session.writable = !session.writable)}
     >
       <Icon name={session.writable ? "write" : "lock"} />{session.writable ? "Changes allowed" : "Read-only"}

@@ -66,7 +66,7 @@
 <Frame title="Snapshots" fill>
   {#snippet tools()}
     <Scope />
-    <button class="button" class:main={!file} onclick={() => picker.click()}>
+    <button class={["button", { main: !file }]} onclick={() => picker.click()}>
       <Icon name="archive" />Open a snapshot
     </button>
     <input type="file" hidden bind:this={picker} onchange={picked} />
@@ -82,7 +82,7 @@
       {opened.loading ? `Reading ${file.name}…` : `Compared ${plural(progress, "key")}…`}
     </p>
   {:else if compared.value}
-    {@const { snapshot, revision } = compared.value}
+    {const { snapshot, revision } = $derived(compared.value)}
     <div class="row">
       <Choice
         label="Show"
@@ -93,7 +93,7 @@
       <p class="soft small about">
         <strong>{file.name}</strong> · {size(file.size)} · {plural(snapshot.keys.size, "key")} here at revision
         {snapshot.revision} ·
-        <span class:warn={!snapshot.isVerified}>
+        <span class={{ warn: !snapshot.isVerified }}>
           checksum {snapshot.isVerified ? "verified" : "not verified"}
         </span>
       </p>

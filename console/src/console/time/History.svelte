@@ -74,7 +74,7 @@
   <div class="card" style:height="clamp(6.25rem, {versions.length * 2 + 0.25}rem, 9.25rem)">
     <VirtualList label="Revisions" count={versions.length} bind:selected={() => index, choose}>
       {#snippet row(at)}
-        {@const { mod_revision, version } = versions[at]!}
+        {const { mod_revision, version } = $derived(versions[at]!)}
         <span class="figures">Revision {mod_revision}</span>
         <span class={["badge", { bad: !version, good: version === "1" }]}>
           {!version ? "deleted" : version === "1" ? "created" : `version ${count(version)}`}

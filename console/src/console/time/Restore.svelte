@@ -69,7 +69,7 @@
     <p class="soft" role="status">Finding out what would happen…</p>
   {:else if all.length}
     {#each KINDS as kind (kind)}
-      {@const keys = all.filter((step) => kindOf(step) === kind).length}
+      {const keys = $derived(all.filter((step) => kindOf(step) === kind).length)}
       {#if keys}
         <label class="row">
           <input type="checkbox" checked={wanted.includes(kind)} onchange={() => toggle(kind)} />
@@ -83,7 +83,7 @@
       <div class="card" style:height="clamp(6.25rem, {steps.length * 2 + 0.25}rem, 35vh)">
         <VirtualList label="What will happen" count={steps.length}>
           {#snippet row(index)}
-            {@const step = steps[index]!}
+            {const step = $derived(steps[index]!)}
             <ChangeRow
               key={step.key}
               kind={kindOf(step)}

@@ -50,7 +50,7 @@
     <Problem {error} />
     <div class="row">
       <button type="button" class="button" onclick={() => (open = false)}>Cancel</button>
-      <button class="button main" class:danger {disabled}>{action}{busy ? "…" : ""}</button>
+      <button class={["button main", { danger }]} {disabled}>{action}{busy ? "…" : ""}</button>
     </div>
   </form>
 </Sheet>

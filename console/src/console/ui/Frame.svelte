@@ -13,7 +13,7 @@
 
 <svelte:head><title>{title} · Tenet</title></svelte:head>
 
-<div class="frame" class:fill>
+<div class={["frame", { fill }]}>
   <div class="row">
     <h1>{title}</h1>
     {@render tools?.()}

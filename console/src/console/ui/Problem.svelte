@@ -6,7 +6,7 @@
 </script>
 
 {#if error}
-  {@const { cause, remedy } = explain(error)}
+  {const { cause, remedy } = $derived(explain(error))}
   <div class="row" role="alert">
     <p><strong class="bad">{cause}</strong> {remedy}</p>
     {#if retry}<button type="button" class="button" onclick={retry}>Try again</button>{/if}

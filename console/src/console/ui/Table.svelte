@@ -11,7 +11,7 @@
     <thead>
       <tr>
         {#each columns as column, index (index)}
-          <th scope="col"><span class:unseen={!column}>{column || "Actions"}</span></th>
+          <th scope="col"><span class={{ unseen: !column }}>{column || "Actions"}</span></th>
         {/each}
       </tr>
     </thead>

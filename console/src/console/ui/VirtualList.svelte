@@ -94,8 +94,7 @@
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (both roles are interactive) -->
 <div
-  class="list"
-  class:rolling={rows.isRolling}
+  class={["list", { rolling: rows.isRolling }]}
   {role}
   tabindex="0"
   aria-label={label}

@@ -28,7 +28,7 @@
 <Problem error={sides.error} retry={sides.reload} />
 {#if sides.value?.note}<p class="soft small">{sides.value.note}</p>{/if}
 {#if sides.value?.pair}
-  {@const [before, after] = sides.value.pair}
+  {const [before, after] = $derived(sides.value.pair)}
   <Editor label="Difference" readonly original={before.text} value={after.text} language={after.language} />
 {:else if sides.value}
   <Value {key} value={sides.value.value} />

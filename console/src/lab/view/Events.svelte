@@ -52,7 +52,7 @@
   </div>
   <ol bind:this={list}>
     {#each shown as place (place)}
-      {@const event = lab.run!.events[place]!}
+      {const event = $derived(lab.run!.events[place]!)}
       <li>
         <button aria-current={place === lab.count - 1 ? "true" : undefined} onclick={() => go(place)}>
           <span class="small soft figures">{seconds(event.at_us)}</span>

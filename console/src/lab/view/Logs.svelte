@@ -83,15 +83,15 @@
     </thead>
     <tbody>
       {#each members as id (id)}
-        {@const node = cluster.nodes[id]!}
-        {@const progress = leader?.progress?.[id]}
+        {const node = $derived(cluster.nodes[id]!)}
+        {const progress = $derived(leader?.progress?.[id])}
         <tr class={{ gone: node.state !== "up" }}>
           <th scope="row">Node {id}</th>
           {#each columns as index (index)}
-            {@const cell = cellAt(node, index)}
+            {const cell = $derived(cellAt(node, index))}
             <td>
               {#if cell}
-                {@const how = stage(node, cell)}
+                {const how = $derived(stage(node, cell))}
                 <div
                   class={["cell", termClass(cell.term), how]}
                   title="Entry {index}, term {cell.term}: {meaning[how]}"

@@ -89,10 +89,10 @@
     onpointercancel={() => (line = null)}
   >
     {#each pairs as [a, b] (`${a}-${b}`)}
-      {@const [from, to] = [stage.members.get(a), stage.members.get(b)]}
+      {const [from, to] = $derived([stage.members.get(a), stage.members.get(b)])}
       {#if from && to}
-        {@const there = way(from, to, stage.size)}
-        {@const back = way(to, from, stage.size)}
+        {const there = $derived(way(from, to, stage.size))}
+        {const back = $derived(way(to, from, stage.size))}
         <!-- Keyboard users reach links through their members. -->
         <!-- svelte-ignore a11y_click_events_have_key_events -->
         <g
@@ -116,7 +116,7 @@
       {/if}
     {/each}
     {#each counts as ballot, place (ballot.node)}
-      {@const shift = counts.length > 1 ? (place === 0 ? -apart : apart) : 0}
+      {const shift = $derived(counts.length > 1 ? (place === 0 ? -apart : apart) : 0)}
       <Tally
         {ballot}
         named={counts.length > 1}
@@ -126,7 +126,7 @@
       />
     {/each}
     {#each members as id (id)}
-      {@const at = stage.members.get(id)}
+      {const at = $derived(stage.members.get(id))}
       {#if at}
         <Member
           {id}
@@ -144,7 +144,7 @@
       {/if}
     {/each}
     {#each cluster.flights as flight (flight.id)}
-      {@const [from, to] = [stage.members.get(flight.from), stage.members.get(flight.to)]}
+      {const [from, to] = $derived([stage.members.get(flight.from), stage.members.get(flight.to)])}
       {#if from && to}
         <Letter
           {flight}
