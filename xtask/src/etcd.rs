@@ -11,6 +11,10 @@ pub(crate) const FOLDER: &str = "target/interop/bin";
 
 const SERVER: &str = "go.etcd.io/etcd/server/v3";
 
+/// The releases were built with Go 1.26. The JSON package of Go 1.27 has other words for errors, which
+/// etcd passes on to clients.
+const AS_RELEASED: &str = "nojsonv2";
+
 /// The name of each program, the folder of its Go module, and its package.
 const PROGRAMS: [(&str, &str, &str); 5] = [
     ("etcd", "interop/go", SERVER),
@@ -24,7 +28,7 @@ const PROGRAMS: [(&str, &str, &str); 5] = [
 pub(crate) fn run(repo: &Repo, _: &[String]) -> Result<(), Failure> {
     for (name, module, package) in PROGRAMS {
         let path = repo.path(FOLDER).join(name);
-        repo.output(
+        repo.output_with(
             module,
             "go",
             [
@@ -33,6 +37,7 @@ pub(crate) fn run(repo: &Repo, _: &[String]) -> Result<(), Failure> {
                 path.as_os_str(),
                 package.as_ref(),
             ],
+            &[("GOEXPERIMENT", AS_RELEASED.to_owned())],
         )?;
         say(&format!("{}", path.display()));
     }

@@ -31,7 +31,7 @@ var (
 	tested    = flag.String("tested", "", "the server under test")
 	seed      = flag.Uint64("seed", uint64(time.Now().UnixNano()), "seed of the first round")
 	steps     = flag.Int("steps", 1000, "number of requests in a round; each round starts new servers")
-	length    = flag.Duration("time", time.Minute, "how long new rounds are started")
+	length    = flag.Duration("time", time.Minute, "how long new rounds are started; longer while a method has not been asked")
 	atOnce    = flag.Int("at-once", 4, "number of concurrent rounds")
 	only      = flag.Bool("only", false, "run only the round of the seed")
 	without   = flag.String("without", "", "methods to leave out, separated by commas")
@@ -43,6 +43,9 @@ var (
 // lastShown is the number of requests that are shown with a difference, before the search for the
 // shortest list.
 const lastShown = 5
+
+// overtime is the factor by which a run may be longer while a method has not been asked.
+const overtime = 3
 
 func main() {
 	flag.Parse()
@@ -104,7 +107,7 @@ func rounds(config requests.Config) (*requests.Difference, requests.Config, erro
 	var found *requests.Difference
 	var failed error
 	of := config
-	next, until := config.Seed, time.Now().Add(*length)
+	next, first := config.Seed, time.Now()
 	stalls, err := stall.Watch(config.Folder)
 	if err != nil {
 		return nil, config, err
@@ -116,7 +119,10 @@ func rounds(config requests.Config) (*requests.Difference, requests.Config, erro
 		mine := config
 		mine.Seed = next
 		next++
-		return mine, found == nil && failed == nil && time.Now().Before(until)
+		// The few rounds of a short run can all miss a rare method.
+		isLacking := config.Planted == "" && len(config.Counts.Missing(config.Without)) > 0
+		goesOn := time.Since(first) < *length || isLacking && time.Since(first) < overtime**length
+		return mine, found == nil && failed == nil && goesOn
 	}
 	var all sync.WaitGroup
 	for range *atOnce {
