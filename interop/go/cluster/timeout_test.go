@@ -22,7 +22,7 @@ func TestAWriteLostWithTheLeaderTimesOut(t *testing.T) {
 	put(t, c.ClientFor(t, (leads+1)%3), 1, "k")
 	// The official client would retry.
 	raw := server.RawOf(t, c.Members[(leads+1)%3])
-	if err := syscall.Kill(c.Members[leads].ProcessID(), syscall.SIGSTOP); err != nil {
+	if err := c.Members[leads].Pause(); err != nil {
 		t.Fatal(err)
 	}
 	_, err := etcdserverpb.NewKVClient(raw).Put(within(t), &etcdserverpb.PutRequest{Key: []byte("k"), Value: []byte("v")})
@@ -51,7 +51,7 @@ func TestWritesWaitForTheSuccessorOfASilentLeader(t *testing.T) {
 		_, err := kv.Put(ctx, &etcdserverpb.PutRequest{Key: []byte("k")})
 		return err
 	}
-	if err := syscall.Kill(c.Members[leads].ProcessID(), syscall.SIGSTOP); err != nil {
+	if err := c.Members[leads].Pause(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Members[leads].Kill() }()
