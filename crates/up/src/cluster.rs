@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::process::Child;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::sync::watch;
 
 use crate::availability;
@@ -197,10 +198,13 @@ impl Cluster {
     }
 
     fn pause(&mut self, at: usize) -> io::Result<&'static str> {
-        if self.members[at].child.is_none() {
+        let Some(pid) = self.members[at].child.as_ref().map(Pid::from_child) else {
             return Ok("is down, and cannot be paused");
-        }
+        };
         self.signal(at, Signal::STOP)?;
+        // One thread takes the signal, and the others go on serving until it has stopped them.
+        let until = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        retry_on_intr(|| waitid(WaitId::Pid(pid), until))?;
         self.members[at].life = Life::Paused;
         Ok("was paused")
     }

@@ -140,6 +140,9 @@ fn each_loss_of_a_member_is_reported_with_its_effect() {
     assert!(!refused.status.success());
     let old = up.ctl_says(&[3], &["get", "key", "--consistency=s"]);
     assert_eq!(old, "key\ntwo\n");
+    // A member that has stopped before is not waited for.
+    up.tell("pause 2");
+    up.hear("m2 was paused");
 
     up.tell("restart 2");
     up.hear("m2 was resumed. 2 of 3 alive");
