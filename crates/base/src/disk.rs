@@ -336,9 +336,9 @@ pub const DRAFT_ENDING: &str = ".draft";
 
 /// Writes temporary files that [`DiskOp::Link`] can give a lasting name.
 pub trait Drafts {
-    /// Writes `pieces` as a new file that can be linked into `dir`, not necessarily durably. Returns its
-    /// path, which ends with [`DRAFT_ENDING`], and a reader. The path is removed some time after
-    /// the reader is gone.
+    /// Writes `pieces` as a new file that can be linked into `dir`, not necessarily durably or at once.
+    /// Returns its path, which ends with [`DRAFT_ENDING`], and a reader. The path is removed some time
+    /// after the reader is gone.
     ///
     /// # Errors
     /// If there is no space, the disk fails, or it has no links.

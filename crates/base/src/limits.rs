@@ -461,7 +461,7 @@ pub const STORE_REWRITE_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;
 /// syncs of the WAL wait for the un-synced data of other files.
 pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// On a fast disk they are fewer: so many for each millisecond that a sync of a small file takes, and at
-/// least.
+/// least. So are those of a received snapshot.
 pub const STORE_SYNC_STEP_BYTES: u64 = 1024 * 1024;
 /// They are not fewer while the WAL writes more than this.
 pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;

@@ -4,7 +4,7 @@
 //! the free space, and logs the progress.
 
 use crate::data_dir::StartError;
-use crate::disk::{LateSyncs, RealDisk, Roots, ScratchFile};
+use crate::disk::{LateWrites, RealDisk, Roots, ScratchFile};
 use crate::restore::{RestoreError, write_files};
 use bytes::Bytes;
 use std::cell::Cell;
@@ -61,12 +61,12 @@ fn write_store(
         path: path.clone(),
         error,
     })?;
-    let (drafts, syncs) = (FilePath::new(DRAFTS_DIR), LateSyncs::default());
+    let (drafts, writes) = (FilePath::new(DRAFTS_DIR), LateWrites::default());
     disk.run(vec![DiskOp::CreateDir {
         path: drafts.clone(),
     }])?;
     let scratch =
-        ScratchFile::staged(roots, drafts, &syncs).map_err(|error| StartError::Write {
+        ScratchFile::staged(roots, drafts, &writes).map_err(|error| StartError::Write {
             what: "data",
             path: roots.data_dir.join(DRAFTS_DIR),
             error,
@@ -74,7 +74,7 @@ fn write_store(
     let mut state = directory.state(source, options, Box::new(scratch))?;
     let revision = state.revision();
     tracing::info!(revision = revision.get(), "writing the store");
-    let written = write_files(directory.takeover(&mut state, options), &syncs, disk);
+    let written = write_files(directory.takeover(&mut state, options), &writes, disk);
     if let Err(error) = written {
         // The first error is the one to report.
         let _ = disk.run(vec![DiskOp::RemoveDir {

@@ -6,7 +6,7 @@
 //! consensus thread up to a limit of bytes; beyond it they are dropped, too.
 
 use crate::background;
-use crate::disk::ScratchFile;
+use crate::disk::{LateWrites, ScratchFile};
 use crate::forward::OnNewLeader;
 use crate::node::Node;
 use bytes::Bytes;
@@ -123,6 +123,16 @@ pub enum InstallSnapshotError {
     Stopped,
 }
 
+/// The state of a received snapshot.
+type Made = Result<Box<State>, TakeInError>;
+
+/// Returns a state once all its values are on the disk. A failed write comes first, since it may be why
+/// the state could not be made.
+fn when_written(made: Made, writes: &LateWrites) -> Result<Box<State>, InstallSnapshotError> {
+    writes.wait().map_err(io::Error::other)?;
+    Ok(made?)
+}
+
 /// A snapshot of this member's state, to be sent to a peer.
 #[derive(Debug)]
 pub struct OutgoingSnapshot {
@@ -221,9 +231,8 @@ impl Node {
         let file = File::open(path)?;
         let len_bytes = file.metadata()?.len();
         let source = SnapshotOnDisk { file, len_bytes };
-        let scratch = self.scratch_beside(path)?;
         let receiver = self.receiver().clone();
-        self.install(message, move |snapshot| {
+        self.install(message, path, move |snapshot, scratch| {
             receiver.state(source, snapshot, scratch)
         })
         .await
@@ -239,8 +248,9 @@ impl Node {
         path: &Path,
         mut pieces: mpsc::Receiver<Bytes>,
     ) -> Result<(), InstallSnapshotError> {
-        let mut import = self.receiver().incoming(self.scratch_beside(path)?);
-        self.install(message, move |snapshot| {
+        let receiver = self.receiver().clone();
+        self.install(message, path, move |snapshot, scratch| {
+            let mut import = receiver.incoming(scratch);
             while let Some(piece) = pieces.blocking_recv() {
                 import.push(&piece)?;
             }
@@ -249,23 +259,24 @@ impl Node {
         .await
     }
 
-    /// Space for the values of a snapshot: drafts of the store, or else a file beside `path`.
-    fn scratch_beside(&self, path: &Path) -> io::Result<Box<ScratchFile>> {
-        let file = ScratchFile::create(&path.with_extension("scratch"))?;
-        let file = file.of_member(self.roots().clone(), self.cached_bytes_max());
-        Ok(Box::new(file))
-    }
-
-    /// Builds the state in the background and hands it to the consensus actor.
+    /// Builds the state in the background and hands it to the consensus actor. Its values go into drafts of
+    /// the store, or else into a file beside `path`.
     async fn install(
         &self,
         message: Message,
-        make: impl FnOnce(&Snapshot) -> Result<Box<State>, TakeInError> + Send + 'static,
+        path: &Path,
+        make: impl FnOnce(&Snapshot, Box<ScratchFile>) -> Made + Send + 'static,
     ) -> Result<(), InstallSnapshotError> {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
+        let writes = LateWrites::default();
+        let scratch = ScratchFile::create(&path.with_extension("scratch"))?;
+        let scratch = scratch.of_member(self.roots().clone(), self.cached_bytes_max(), &writes);
         let (sender, made) = oneshot::channel();
-        background::spawn("snapshot", move || drop(sender.send(make(&snapshot))))
-            .map_err(|_| InstallSnapshotError::Stopped)?;
+        background::spawn("snapshot", move || {
+            let made = make(&snapshot, Box::new(scratch));
+            drop(sender.send(when_written(made, &writes)));
+        })
+        .map_err(|_| InstallSnapshotError::Stopped)?;
         let state = made.await.map_err(|_| InstallSnapshotError::Stopped)??;
         let message = Box::new(message);
         self.mailboxes()

@@ -8,7 +8,7 @@
 //! has left.
 
 use crate::data_dir::StartError;
-use crate::disk::{LateSyncs, RealDisk, Roots, ScratchFile, ignore_missing, uninterrupted};
+use crate::disk::{LateWrites, RealDisk, Roots, ScratchFile, ignore_missing, uninterrupted};
 use crate::metrics::DiskMetrics;
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -112,7 +112,7 @@ impl RestoreTarget {
                 data_dir: self.data_dir.join(UNFINISHED),
                 wal_dir: self.wal_dir.clone(),
             },
-            syncs: LateSyncs::default(),
+            writes: LateWrites::default(),
         };
         let unfinished = &restore.roots.data_dir;
         ignore_missing(fs::remove_dir_all(unfinished)).map_err(at(unfinished))?;
@@ -141,7 +141,7 @@ pub struct Restore<'a> {
     new_dirs: Vec<&'a Path>,
     /// Where the files are until the end.
     roots: Roots,
-    syncs: LateSyncs,
+    writes: LateWrites,
     _lock: File,
 }
 
@@ -151,7 +151,7 @@ impl Restore<'_> {
     /// # Errors
     /// If nothing can be written.
     pub fn scratch(&self) -> Result<Box<dyn Scratch>, RestoreError> {
-        let file = ScratchFile::staged(&self.roots, FilePath::new(""), &self.syncs);
+        let file = ScratchFile::staged(&self.roots, FilePath::new(""), &self.writes);
         Ok(Box::new(file.map_err(at(&self.roots.data_dir))?))
     }
 
@@ -177,7 +177,7 @@ impl Restore<'_> {
         }
         let mut disk = RealDisk::new(self.roots.clone(), Arc::new(DiskMetrics::default()), true);
         let directory = cluster.directory(state, tenet_wal::Options::default());
-        write_files(directory, &self.syncs, &mut disk)?;
+        write_files(directory, &self.writes, &mut disk)?;
         drop(disk);
         let (from, to) = (self.roots.data_dir.join(MEMBER), data_dir.join(MEMBER));
         fs::rename(&from, &to).map_err(at(&to))?;
@@ -234,10 +234,10 @@ fn remove_log(dir: &Path, keep_dir: bool) {
     }
 }
 
-/// Runs the steps that write a data directory, whose drafts are synced by `syncs`.
+/// Runs the steps that write a data directory, whose drafts are finished by `writes`.
 pub(crate) fn write_files(
     directory: NewDirectory,
-    syncs: &LateSyncs,
+    writes: &LateWrites,
     disk: &mut RealDisk,
 ) -> Result<(), RestoreError> {
     let NewDirectory {
@@ -246,7 +246,7 @@ pub(crate) fn write_files(
         flush,
         log,
     } = directory;
-    syncs.wait()?;
+    writes.wait()?;
     disk.run(prepare)?;
     keeper.start(flush, disk)?;
     loop {
@@ -338,7 +338,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let target = target(dir.path());
         let restore = target.begin().unwrap();
-        restore.syncs.fail();
+        restore.writes.fail();
         let (cluster, mut state) = imported(&restore);
         let error = restore.finish(&cluster, &mut state).unwrap_err();
         assert!(error.to_string().starts_with("sync pipe"), "{error}");

@@ -11,16 +11,15 @@ use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path as FilePath;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use ring::digest::{Context, SHA256};
-use tenet_base::limits::{
-    SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES, STORE_UNSYNCED_BYTES_MAX,
-};
+use tenet_base::limits::{SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES};
 use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_client::Client;
+use tenet_runtime::StreamSteps;
 use tokio::sync::mpsc;
 
 use super::{print_line, restore_keys};
@@ -136,7 +135,7 @@ fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, 
         .map_err(|error| not_opened(part, &error))?;
     let mut file = PartFile {
         file: BufWriter::with_capacity(SNAPSHOT_SAVE_STEP_BYTES as usize, file),
-        steps: Steps::new(),
+        steps: StreamSteps::new(SNAPSHOT_SAVE_STEP_BYTES),
     };
     log(&Entry::new(Level::Info, "created temporary db file").with("path", part));
     let began = Instant::now();
@@ -240,7 +239,7 @@ impl Fetched {
 struct PartFile {
     /// One large write costs the system less than its pieces.
     file: BufWriter<File>,
-    steps: Steps,
+    steps: StreamSteps,
 }
 
 impl PartFile {
@@ -250,53 +249,12 @@ impl PartFile {
         self.file.write_all(blob)?;
         if self.steps.ends_with(blob.len() as u64) {
             self.file.flush()?;
-            let (file, began) = (self.file.get_ref(), Instant::now());
-            file.sync_data()?;
-            self.steps.synced(began.elapsed());
+            let file = self.file.get_ref();
+            self.steps.sync(file)?;
             // A backup must not push the member's values out of the page cache. An error is harmless.
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
         Ok(())
-    }
-}
-
-/// The bytes between two syncs. The log of a member waits behind them, so they are few, unless every
-/// sync is so slow that small steps would hold up the backup.
-struct Steps {
-    unsynced_bytes: u64,
-    syncs: u64,
-    fastest_sync: Duration,
-}
-
-impl Steps {
-    /// The first writes, which are synced one by one to learn what a sync itself takes. That of a whole
-    /// step is slow for its bytes, so large steps would keep themselves large.
-    const PROBES: u64 = 4;
-    /// They may all have met a stall, so while steps are large, one in so many syncs is another probe.
-    const SYNCS_PER_PROBE: u64 = 16;
-
-    fn new() -> Steps {
-        Steps {
-            unsynced_bytes: 0,
-            syncs: 0,
-            fastest_sync: Duration::MAX,
-        }
-    }
-
-    /// Counts a write, and returns whether a sync is due.
-    fn ends_with(&mut self, bytes: u64) -> bool {
-        self.unsynced_bytes += bytes;
-        let most = STORE_UNSYNCED_BYTES_MAX / SNAPSHOT_SAVE_STEP_BYTES;
-        let sync_ms = self.fastest_sync.as_millis().clamp(1, most.into()) as u64;
-        let is_probe = self.syncs < Steps::PROBES
-            || (sync_ms > 1 && self.syncs.is_multiple_of(Steps::SYNCS_PER_PROBE));
-        is_probe || self.unsynced_bytes >= sync_ms * SNAPSHOT_SAVE_STEP_BYTES
-    }
-
-    fn synced(&mut self, took: Duration) {
-        self.unsynced_bytes = 0;
-        self.syncs += 1;
-        self.fastest_sync = self.fastest_sync.min(took);
     }
 }
 
@@ -325,18 +283,6 @@ fn interrupted(text: impl Into<String>) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tenet_base::limits::SNAPSHOT_BLOB_BYTES;
-
-    /// The last step on a disk whose syncs take a fixed time, and that of their bytes.
-    fn settled_kib(mut steps: Steps, fixed_us: u64, mb_per_s: u64) -> u64 {
-        let mut bytes = 0;
-        for _ in 0..20 {
-            while !steps.ends_with(SNAPSHOT_BLOB_BYTES as u64) {}
-            bytes = steps.unsynced_bytes;
-            steps.synced(Duration::from_micros(fixed_us + bytes / mb_per_s));
-        }
-        bytes / 1024
-    }
 
     #[test]
     fn the_checksum_is_found_however_the_snapshot_is_cut() {
@@ -353,22 +299,5 @@ mod tests {
             assert!(is_whole(&whole, blob_bytes), "{blob_bytes}");
             assert!(!is_whole(&flipped, blob_bytes), "{blob_bytes}");
         }
-    }
-
-    #[test]
-    fn steps_are_large_only_where_each_sync_is_slow_whatever_the_bandwidth() {
-        for mb_per_s in [125, 500, 3_000] {
-            let kib = [100, 2_000, 20_000].map(|us| settled_kib(Steps::new(), us, mb_per_s));
-            assert_eq!(kib, [512, 1_024, 4_096], "{mb_per_s} MB/s");
-        }
-    }
-
-    #[test]
-    fn steps_become_small_after_a_stall_of_the_first_syncs() {
-        let mut steps = Steps::new();
-        for _ in 0..Steps::PROBES {
-            steps.synced(Duration::from_millis(60));
-        }
-        assert_eq!(settled_kib(steps, 100, 125), 512);
     }
 }

@@ -9,10 +9,12 @@
 
 mod closer;
 mod cold_copy;
-mod late_syncs;
+mod drafts;
+mod late_writes;
 mod pressure;
 mod scratch;
 mod segment;
+mod stream_steps;
 mod sync_steps;
 mod system;
 #[cfg(test)]
@@ -20,9 +22,10 @@ mod tests;
 mod view;
 
 pub use closer::remove_large_file;
-pub(crate) use late_syncs::LateSyncs;
+pub(crate) use late_writes::LateWrites;
 pub(crate) use pressure::LogPressure;
 pub(crate) use scratch::ScratchFile;
+pub use stream_steps::StreamSteps;
 pub use system::raise_descriptor_limit;
 pub(crate) use system::{ignore_missing, uninterrupted};
 

@@ -64,6 +64,13 @@ pub(super) fn list(path: &Path) -> io::Result<Option<Vec<String>>> {
     Ok(Some(names))
 }
 
+/// Creates a file for its owner alone. Fails if it exists.
+pub(super) fn create_new(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    let options = options.read(true).write(true).create_new(true);
+    options.mode(0o600).open(path)
+}
+
 /// Reserves space so that a later sync need not allocate. Where the file system cannot reserve,
 /// only the length is set.
 pub(super) fn reserve(file: &File, bytes: u64) -> io::Result<()> {

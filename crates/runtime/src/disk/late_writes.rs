@@ -1,0 +1,82 @@
+//! Writes or syncs a file on another thread while the next one is made.
+//!
+//! Invariant: once a job has failed, every wait fails. The data of that file may be in memory no more.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
+use tenet_base::disk::DiskError;
+
+/// At most one job under way. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LateWrites(Arc<Mutex<Jobs>>);
+
+#[derive(Debug, Default)]
+struct Jobs {
+    running: Option<JoinHandle<Result<(), DiskError>>>,
+    failed: Option<DiskError>,
+}
+
+impl LateWrites {
+    /// Begins a job once the last has ended, at the priority of this thread. It runs once: here, if no
+    /// thread can be started.
+    pub(super) fn begin(&self, job: impl Fn() -> Result<(), DiskError> + Clone + Send + 'static) {
+        let mut jobs = self.idle();
+        let writer = thread::Builder::new().name("drafts".to_owned());
+        match writer.spawn(job.clone()) {
+            Ok(running) => jobs.running = Some(running),
+            Err(_) => jobs.ended(job()),
+        }
+    }
+
+    /// Waits until all files are durable.
+    ///
+    /// # Errors
+    /// That of the first job that has failed.
+    pub(crate) fn wait(&self) -> Result<(), DiskError> {
+        self.idle().failed.clone().map_or(Ok(()), Err)
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Jobs> {
+        let mut jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(running) = jobs.running.take() {
+            jobs.ended(running.join().expect("a write does not panic"));
+        }
+        jobs
+    }
+}
+
+impl Jobs {
+    fn ended(&mut self, result: Result<(), DiskError>) {
+        self.failed = self.failed.take().or(result.err());
+    }
+}
+
+#[cfg(test)]
+impl LateWrites {
+    /// Begins the sync of a pipe, which fails.
+    pub(crate) fn fail(&self) {
+        self.begin(|| {
+            let pipe = std::os::fd::OwnedFd::from(std::io::pipe().unwrap().1);
+            let path = tenet_base::disk::FilePath::new("pipe");
+            let synced = std::fs::File::from(pipe).sync_data();
+            synced.map_err(|error| super::disk_error("sync", path, &error))
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_is_reported_also_after_later_jobs() {
+        let writes = LateWrites::default();
+        writes.begin(|| Ok(()));
+        assert_eq!(writes.wait(), Ok(()));
+        writes.clone().fail();
+        for _ in 0..2 {
+            writes.begin(|| Ok(()));
+            assert_eq!(writes.wait().unwrap_err().path.as_str(), "pipe");
+        }
+    }
+}
