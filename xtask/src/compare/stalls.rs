@@ -25,7 +25,7 @@ The worst of many windows is worse than the worst of few, so a quiet store is me
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
 The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
-The results depend on the host. On one with an older EPYC (Zen 3), in three rounds, p99.9 of puts was 7.9 ms in five quiet minutes, 16 ms beside a snapshot (28 ms for gets), 104 ms beside a member that catches up, and 19 ms if that had `--preload-bytes=0`. The worst windows beside these works had reports.
+The results depend on the host. On one with a newer EPYC (Zen 5), at fa5b2ef2, p99.9 of puts was 2.8 ms in a quiet store and at most 5.2 ms beside any work, and the start took 0.76 s.
 The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
 The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
 On a machine of its own, its page cache would cause no reports that stop the leader's disk. With `--preload-bytes=0` it keeps no values there.
