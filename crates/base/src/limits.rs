@@ -484,7 +484,7 @@ pub const BACKGROUND_REST_MS_MAX: u64 = 500;
 /// Time after any sync of the WAL in which a backup rests,
 pub const WAL_IN_USE_MS: u64 = 100;
 /// for this part of the time that its last step took.
-pub const BACKUP_REST_PERCENT: u32 = 50;
+pub const BACKUP_REST_PERCENT: u32 = 100;
 /// The preload after a start and a received snapshot put at most `--preload-bytes` into the page cache, and
 /// at most one in so many bytes of the available memory.
 pub const PRELOAD_MEMORY_SHARE: u64 = 2;

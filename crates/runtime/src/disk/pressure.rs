@@ -5,7 +5,7 @@
 //! the time, however fast it is. They never stop: on a disk that is always slow they take that
 //! multiple longer. Without writes, or beside a WAL that keeps up, they only take [turns](Turn).
 //!
-//! Only a backup, which is never urgent, also rests a little beside writes that are still fast. It keeps
+//! Only a backup, which is never urgent, also rests beside writes that are still fast. It keeps
 //! two cores and the disk busy, and a limit on those would stop all calls before a sync is slow.
 
 use crate::background::Turn;
@@ -110,13 +110,13 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_also_rests_a_little_while_the_log_is_in_use() {
+    fn a_backup_also_rests_while_the_log_is_in_use() {
         let (start, ms) = (Instant::now(), Duration::from_millis);
         let pressure = LogPressure::default();
         let rest = |began, now| pressure.backup_rest(start + ms(began), start + ms(now));
         assert_eq!(rest(0, 20), Duration::ZERO);
         pressure.synced(start + ms(5_000), ms(1));
-        assert_eq!(rest(5_000, 5_020), ms(10));
+        assert_eq!(rest(5_000, 5_020), ms(20));
         assert_eq!(rest(0, 5_020), ms(BACKGROUND_REST_MS_MAX));
         assert_eq!(rest(5_000, 5_001 + WAL_IN_USE_MS), Duration::ZERO);
         pressure.synced(start + ms(6_000), ms(100));
