@@ -567,6 +567,11 @@ pub const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;
 /// The newest values of a received snapshot that are left in the page cache. All of a large one would
 /// push out everything else that the machine uses.
 pub const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// Values of a snapshot that stay in memory once its disk takes no more, in the hope that there is space
+/// by the time of its flush. A snapshot that needs more is given up.
+pub const SNAPSHOT_UNWRITTEN_BYTES_MAX: u64 = 128 * 1024 * 1024;
+/// Bytes of a received snapshot that are written between two looks at the free space.
+pub const SNAPSHOT_SPACE_STEP_BYTES: u64 = 4 * 1024 * 1024;
 /// Snapshots that are sent at once; further ones wait. Each keeps the view that it sends alive.
 pub const SNAPSHOTS_MAX: usize = 4;
 /// Time after which a snapshot is broken off if its client reads nothing.

@@ -283,9 +283,12 @@ fn configuration(state: &State) -> ConfState {
 }
 
 fn unusable(path: &FilePath, error: TakeInError) -> BootError {
-    BootError::Database {
-        path: path.clone(),
-        error: Box::new(error),
+    match error {
+        TakeInError::Scratch(error) => BootError::Disk(error),
+        error => BootError::Database {
+            path: path.clone(),
+            error: Box::new(error),
+        },
     }
 }
 

@@ -83,7 +83,7 @@ pub use restored::{NewCluster, NewDirectory};
 pub use snapshot::{
     EntryStream, Receiver, SnapshotError, SnapshotFile, StreamImport, TakeInError, take_in,
 };
-pub use space::SpaceReport;
+pub use space::{SpaceReport, spare_bytes};
 pub use tokens::{IssuedToken, Tokens};
 pub use unread::UnreadValues;
 pub use v2_store::members_of;

@@ -100,7 +100,6 @@ impl Space {
     /// ballast files, and the result.
     pub(crate) fn check(&mut self, store: DiskSpace, log: DiskSpace) -> (Vec<DiskOp>, SpaceReport) {
         let flush_bytes = 2 * STORE_FLUSH_BYTES + self.side_bytes;
-        let part = |room: DiskSpace, bytes: u64| bytes.min(room.capacity_bytes / SPACE_PARTS_MIN);
         let ballast_bytes = part(store, BALLAST_BYTES + flush_bytes);
         let reserve = part(store, SPACE_RESERVE_BYTES + flush_bytes);
         let wanted = reserve + ballast_bytes;
@@ -156,6 +155,21 @@ impl Space {
     }
 }
 
+/// The free bytes of the store's file system that others can take without making its space low.
+///
+/// It leaves space for a ballast beside the one that is there, which is a margin for the side files.
+#[must_use]
+pub fn spare_bytes(store: DiskSpace) -> u64 {
+    let kept = [SPACE_RESERVE_BYTES, BALLAST_BYTES];
+    let kept = kept.map(|bytes| part(store, bytes + 2 * STORE_FLUSH_BYTES));
+    store.free_bytes.saturating_sub(kept.iter().sum())
+}
+
+/// So many bytes, or fewer on a small file system.
+fn part(room: DiskSpace, bytes: u64) -> u64 {
+    bytes.min(room.capacity_bytes / SPACE_PARTS_MIN)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -177,6 +191,20 @@ mod tests {
             bytes: 0,
         };
         Space::new(ballast("ballast"), ballast("log"), 0)
+    }
+
+    #[test]
+    fn space_is_not_low_when_what_can_be_spared_is_taken() {
+        for capacity_bytes in [100 * MB, 10_000 * MB] {
+            let mut disk = DiskSpace {
+                capacity_bytes,
+                ..disk_space(capacity_bytes / MB)
+            };
+            disk.free_bytes -= spare_bytes(disk);
+            assert!(!space().check(disk, disk).1.low);
+            disk.free_bytes -= 1;
+            assert!(space().check(disk, disk).1.low, "without a ballast");
+        }
     }
 
     #[test]

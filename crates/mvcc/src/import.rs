@@ -12,14 +12,21 @@ use crate::Mvcc;
 use crate::hash::CompactionHashes;
 use crate::index::{Entry, Paths, Tree};
 use crate::record::{self, Numbers, Parts};
-use tenet_base::disk::Scratch;
+use tenet_base::disk::{DiskError, Scratch};
+use tenet_base::limits::SNAPSHOT_UNWRITTEN_BYTES_MAX;
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_store::{Rev, Store};
 
 /// Why an entry cannot be imported.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct ImportError(String);
+pub enum ImportError {
+    /// etcd could not have written it.
+    #[error("{0}")]
+    Invalid(String),
+    /// The scratch space takes no more values, and too many wait in memory.
+    #[error(transparent)]
+    Scratch(DiskError),
+}
 
 /// An import in progress.
 #[derive(Debug, Default)]
@@ -28,8 +35,19 @@ pub struct Import {
     paths: Paths,
     store: Store,
     last: Rev,
-    /// Keeps values until the first flush; `None` leaves them in memory.
-    scratch: Option<Box<dyn Scratch>>,
+    values: Values,
+    /// The bytes of values that may follow in memory once the scratch space has failed.
+    unwritten_bytes_left: u64,
+}
+
+/// Where values go until the first flush.
+#[derive(Debug, Default)]
+enum Values {
+    #[default]
+    Memory,
+    Scratch(Box<dyn Scratch>),
+    /// To memory, since the scratch space has failed.
+    Unwritten(DiskError),
 }
 
 /// An imported entry.
@@ -51,11 +69,22 @@ impl Import {
         }
     }
 
-    /// Keeps the values in `scratch`, as long as it has space.
+    /// Keeps the values in `scratch`, as long as it has space. Then memory takes
+    /// [`SNAPSHOT_UNWRITTEN_BYTES_MAX`] more.
     #[must_use]
     pub fn with_scratch(self, scratch: Box<dyn Scratch>) -> Self {
         Import {
-            scratch: Some(scratch),
+            values: Values::Scratch(scratch),
+            unwritten_bytes_left: SNAPSHOT_UNWRITTEN_BYTES_MAX,
+            ..self
+        }
+    }
+
+    /// Sets another limit than that of [`Import::with_scratch`], after that call.
+    #[must_use]
+    pub fn with_unwritten_bytes_max(self, bytes_max: u64) -> Self {
+        Import {
+            unwritten_bytes_left: bytes_max,
             ..self
         }
     }
@@ -69,7 +98,7 @@ impl Import {
     /// Adds an entry of the bucket.
     ///
     /// # Errors
-    /// If etcd could not have written it.
+    /// See [`ImportError`]. Then the import must be discarded.
     pub fn entry<'a>(
         &mut self,
         bucket_key: &[u8],
@@ -77,9 +106,9 @@ impl Import {
     ) -> Result<Imported<'a>, ImportError> {
         let Some((rev, tombstone)) = parse_bucket_key(bucket_key) else {
             let shown = bucket_key.escape_ascii();
-            return Err(ImportError(format!("{shown} is not a revision")));
+            return Err(ImportError::Invalid(format!("{shown} is not a revision")));
         };
-        let wrong = |what: &str| ImportError(format!("revision {rev}: {what}"));
+        let wrong = |what: &str| ImportError::Invalid(format!("revision {rev}: {what}"));
         if rev <= self.last {
             return Err(wrong("not above the previous one"));
         }
@@ -97,18 +126,31 @@ impl Import {
             .append_in_place(rev, tombstone, value.len(), |out| {
                 out.extend_from_slice(value)
             });
-        if let Some(scratch) = &mut self.scratch
-            && self.store.spill(scratch.as_mut()).is_err()
-        {
-            // The flush will fail if there is no space for all of it.
-            self.scratch = None;
-        }
+        self.spill(value.len() as u64)?;
         self.last = rev;
         let lease = parts.numbers.lease;
         Ok(Imported {
             key: parts.key,
             lease: (lease != 0).then_some(LeaseId(lease)),
         })
+    }
+
+    /// Moves values out of memory, after one of `len_bytes` was added.
+    fn spill(&mut self, len_bytes: u64) -> Result<(), ImportError> {
+        match &mut self.values {
+            Values::Memory => {}
+            Values::Scratch(scratch) => {
+                if let Err(error) = self.store.spill(scratch.as_mut()) {
+                    self.values = Values::Unwritten(error);
+                }
+            }
+            Values::Unwritten(error) => {
+                let left = self.unwritten_bytes_left.checked_sub(len_bytes);
+                self.unwritten_bytes_left =
+                    left.ok_or_else(|| ImportError::Scratch(error.clone()))?;
+            }
+        }
+        Ok(())
     }
 
     /// Raises the revision to `by` above the newest entry and returns it. The store must then be
@@ -123,7 +165,7 @@ impl Import {
             .filter(|main| *main < i64::MAX);
         let Some(main) = main else {
             let last = self.last.main;
-            return Err(ImportError(format!(
+            return Err(ImportError::Invalid(format!(
                 "{by} revisions do not fit above {last}"
             )));
         };
@@ -138,7 +180,9 @@ impl Import {
     /// `compacted` may have been done only in part.
     #[must_use]
     pub fn finish(mut self, compacted: Option<Revision>, applied: Index, term: Term) -> Mvcc {
-        if let Some(drafts) = self.scratch.as_mut().and_then(|scratch| scratch.drafts()) {
+        if let Values::Scratch(scratch) = &mut self.values
+            && let Some(drafts) = scratch.drafts()
+        {
             // After an error the flush writes the rest.
             let _ = self.store.spill_rest(drafts);
         }

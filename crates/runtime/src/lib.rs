@@ -43,7 +43,7 @@ mod waiter;
 mod write;
 
 pub use data_dir::{StartError, has_log};
-pub use disk::{StreamSteps, raise_descriptor_limit, remove_large_file};
+pub use disk::{SnapshotSpace, StreamSteps, raise_descriptor_limit, remove_large_file};
 pub use metrics::{DiskMetrics, Metrics, ReadMetrics, Timer};
 pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, start};
 pub use options::Options;

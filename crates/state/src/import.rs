@@ -15,7 +15,7 @@ use crate::version::Version;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenet_base::cores::OneCore;
-use tenet_base::disk::Scratch;
+use tenet_base::disk::{DiskError, Scratch};
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_mvcc::ImportError as KeyError;
 use tenet_proto::raftpb::ConfState;
@@ -47,7 +47,19 @@ pub enum ImportError {
     Table(String),
     /// An entry of the bucket of keys is invalid.
     #[error("key: {0}")]
-    Keys(#[from] KeyError),
+    Keys(KeyError),
+    /// The values cannot be written, which is no fault of the snapshot.
+    #[error(transparent)]
+    Scratch(DiskError),
+}
+
+impl From<KeyError> for ImportError {
+    fn from(error: KeyError) -> Self {
+        match error {
+            KeyError::Invalid(_) => ImportError::Keys(error),
+            KeyError::Scratch(error) => ImportError::Scratch(error),
+        }
+    }
 }
 
 /// An import in progress.
@@ -100,11 +112,20 @@ impl Import {
         }
     }
 
-    /// Keeps values in `scratch` instead of in memory, as long as it has space.
+    /// Keeps values in `scratch` instead of in memory: see [`tenet_mvcc::Import::with_scratch`].
     #[must_use]
     pub fn with_scratch(self, scratch: Box<dyn Scratch>) -> Self {
         Import {
             keys: self.keys.with_scratch(scratch),
+            ..self
+        }
+    }
+
+    /// See [`tenet_mvcc::Import::with_unwritten_bytes_max`].
+    #[must_use]
+    pub fn with_unwritten_bytes_max(self, bytes_max: u64) -> Self {
+        Import {
+            keys: self.keys.with_unwritten_bytes_max(bytes_max),
             ..self
         }
     }
@@ -119,7 +140,7 @@ impl Import {
     /// Adds an entry. Those of a bucket must come in key order.
     ///
     /// # Errors
-    /// If this version does not understand it.
+    /// If this version does not understand it, or the values cannot be written.
     pub fn entry(&mut self, bucket: &[u8], key: &[u8], value: &[u8]) -> Result<(), ImportError> {
         if bucket == crate::Export::KEYS.as_bytes() {
             return self.key(key, value);

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,8 +18,8 @@ func TestANewMemberCatchesUpAlthoughItsDiskFails(t *testing.T) {
 		call, error, logged string
 		snapshots           int
 	}{
-		{"write", "EIO", "0.draft: Input/output error", 2},
-		{"fdatasync", "EIO", "0.draft: Input/output error", 2},
+		{"write", "EIO", "write member/store/0.draft: Input/output error", 2},
+		{"fdatasync", "EIO", "sync member/store/0.draft: Input/output error", 2},
 		{"fallocate", "ENOSPC", "they will be copied", 1},
 	} {
 		t.Run(fault.call, func(t *testing.T) {
@@ -50,6 +52,49 @@ func TestANewMemberCatchesUpAlthoughItsDiskFails(t *testing.T) {
 				t.Errorf("want %q and %d snapshots in the log:\n%s", fault.logged, fault.snapshots, log)
 			}
 			agree(t, c, 0, 1)
+		})
+	}
+}
+
+// TestANewMemberWhoseDiskIsTooSmallDoesNotStopTheCluster sends it a snapshot in each form. It must
+// neither raise NOSPACE, nor keep in memory what does not fit.
+func TestANewMemberWhoseDiskIsTooSmallDoesNotStopTheCluster(t *testing.T) {
+	for _, leader := range []string{"tested", "etcd"} {
+		t.Run(leader, func(t *testing.T) {
+			program, err := server.Binary()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if program == server.Etcd(t) {
+				t.Skip("etcd fills its disk")
+			}
+			first := map[string]string{"tested": program, "etcd": server.Etcd(t)}[leader]
+			c := server.ClusterOf(t, []string{first}, "--snapshot-count", "10", "--snapshot-catchup-entries", "5")
+			client, value := c.ClientFor(t, 0), strings.Repeat("v", 1<<20)
+			for i := range 280 {
+				if _, err := client.Put(within(t), fmt.Sprint(i), value); err != nil {
+					t.Fatal(err)
+				}
+			}
+			data := filepath.Join(filepath.Dir(c.Members[0].Folder()), c.Name(1), "data")
+			added := c.PrepareWith(t, program, server.Options{Wrap: []string{
+				"unshare", "--user", "--map-root-user", "--mount", "sh", "-c",
+				`mkdir -p "$0" && mount -t tmpfs -o size=160m,mode=700 tmpfs "$0" && exec "$@"`, data,
+			}})
+			if _, err := client.MemberAddAsLearner(within(t), []string{added.PeerURL()}); err != nil {
+				t.Fatal(err)
+			}
+			c.LaunchAdded(t)
+			server.Eventually(t, "too few snapshots were rejected", func() error {
+				if log := added.Log(); strings.Count(log, "no space left but the reserve") < 3 {
+					return errors.New(log)
+				}
+				return nil
+			})
+			if log := added.Log(); strings.Contains(log, "disk space is low") {
+				t.Errorf("the snapshot has taken the reserve:\n%s", log)
+			}
+			put(t, client, 1, "later")
 		})
 	}
 }

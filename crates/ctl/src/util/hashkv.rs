@@ -55,7 +55,10 @@ fn hash(path: &str, revision: i64) -> Result<KvHash, String> {
         wal_dir: None,
     };
     if let Some(scratch) = temporary.scratch() {
-        import = import.with_scratch(scratch);
+        // The temporary directory is often small, and nothing has to reach a disk in the end.
+        import = import
+            .with_scratch(scratch)
+            .with_unwritten_bytes_max(u64::MAX);
     }
     let file = SnapshotFile::open(path)?;
     take_in(file, &mut import).map_err(|error| format!("{path}: {error}"))?;

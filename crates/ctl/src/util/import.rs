@@ -29,6 +29,7 @@ pub(super) fn read(
         TakeInError::File(error) if error != BoltError::NotADatabase => {
             format!("{path}: {error}; take another snapshot")
         }
+        TakeInError::Scratch(_) => error.to_string(),
         error => format!("{path}: {error}"),
     })?;
     Ok((import, newest))

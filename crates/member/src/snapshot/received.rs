@@ -8,7 +8,7 @@ use super::entries::EntryReader;
 use crate::boot::{Layout, new_store};
 use crate::identity::Identity;
 use bytes::Bytes;
-use tenet_base::disk::Scratch;
+use tenet_base::disk::{DiskError, Scratch};
 use tenet_base::{Index, Revision, Term};
 use tenet_bolt::{BoltError, Content, Db, Entry, ReadAhead, Source};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
@@ -33,6 +33,9 @@ pub enum TakeInError {
         /// What is wrong with it.
         error: ImportError,
     },
+    /// Its values cannot be written.
+    #[error("failed to write the values of the snapshot: {0}; {remedy}", remedy = remedy(.0))]
+    Scratch(DiskError),
     /// The buckets are not nested as in etcd's database.
     #[error("byte {offset}: {what}")]
     Shape {
@@ -58,6 +61,13 @@ pub enum TakeInError {
     },
 }
 
+fn remedy(error: &DiskError) -> &'static str {
+    match error.no_space {
+        true => "make space for about its size on the disk of the data directory",
+        false => "check the disk of the data directory",
+    }
+}
+
 /// Checks a snapshot file and passes all its entries to `import`. Returns its newest revision.
 ///
 /// # Errors
@@ -65,7 +75,7 @@ pub enum TakeInError {
 pub fn take_in(source: impl Source, import: &mut Import) -> Result<Revision, TakeInError> {
     let db = Db::open(ReadAhead::new(source))?;
     import_all(&db, import).map_err(|error| match error {
-        TakeInError::File(_) => error,
+        TakeInError::File(_) | TakeInError::Scratch(_) => error,
         // Damage to the file is the likelier cause, and has another remedy.
         _ => db
             .walk_all()
@@ -124,7 +134,10 @@ fn import_group<B: AsRef<[u8]>>(
     import.prefetch(bucket, group.iter().map(|(_, _, value)| value.as_ref()));
     for &(offset, ref key, ref value) in group {
         let taken = import.entry(bucket, key.as_ref(), value.as_ref());
-        taken.map_err(|error| TakeInError::Entry { offset, error })?;
+        taken.map_err(|error| match error {
+            ImportError::Scratch(error) => TakeInError::Scratch(error),
+            error => TakeInError::Entry { offset, error },
+        })?;
     }
     Ok(())
 }
@@ -220,4 +233,65 @@ fn finish(import: Import, snapshot: &Snapshot) -> Result<Box<State>, TakeInError
         state.set_conf_state(conf_state);
     }
     Ok(state)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::snapshot::SnapshotFile;
+    use tenet_base::MemberId;
+    use tenet_base::limits::SNAPSHOT_UNWRITTEN_BYTES_MAX;
+    use tenet_base::memory_disk::MemoryScratch;
+    use tenet_proto::etcdserverpb::{InternalRaftRequest, PutRequest};
+    use tenet_state::Config;
+    use tenet_store::Store;
+
+    const MIB: usize = 1 << 20;
+
+    fn config() -> Config {
+        Config {
+            member: MemberId(1),
+            min_lease_ttl_s: 2,
+            quota_bytes: 0,
+            learners_max: 1,
+        }
+    }
+
+    /// A snapshot with so many values of a MiB.
+    fn file(values: u64) -> Bytes {
+        let mut state = State::new(config());
+        for index in 1..=values {
+            let put = InternalRaftRequest {
+                id: index,
+                put: Some(PutRequest {
+                    key: "k".into(),
+                    value: vec![7; MIB].into(),
+                    ..PutRequest::default()
+                }),
+                ..InternalRaftRequest::default()
+            };
+            state.apply(Index(index), Term(1), &put).unwrap();
+        }
+        let pieces = SnapshotFile::plan(state.export()).unwrap();
+        Vec::from_iter(pieces.map(Result::unwrap)).concat().into()
+    }
+
+    #[test]
+    fn a_snapshot_that_does_not_fit_on_the_disk_is_given_up_before_it_fills_the_memory() {
+        let values = SNAPSHOT_UNWRITTEN_BYTES_MAX / MIB as u64 + 8;
+        let (file, whole) = (file(values), Ok(Revision(values as i64 + 1)));
+        let import = |room_bytes| {
+            let scratch = Box::new(MemoryScratch { room_bytes });
+            Import::new(config(), Store::default()).with_scratch(scratch)
+        };
+        let error = take_in(file.clone(), &mut import(2 * MIB)).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "failed to write the values of the snapshot: write scratch: there is no space left; \
+             make space for about its size on the disk of the data directory"
+        );
+        assert_eq!(take_in(file.clone(), &mut import(12 * MIB)), whole);
+        let mut unlimited = import(2 * MIB).with_unwritten_bytes_max(u64::MAX);
+        assert_eq!(take_in(file, &mut unlimited), whole);
+    }
 }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tenet_peer::{Database, DatabaseError};
+use tenet_runtime::SnapshotSpace;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
 
@@ -62,7 +63,9 @@ impl Incoming {
     pub(super) async fn take(&self, mut database: Database) -> io::Result<()> {
         let file = tokio::fs::File::create(&self.0).await?;
         let mut file = tokio::io::BufWriter::with_capacity(256 * 1024, file);
+        let mut space = SnapshotSpace::new(self.0.clone());
         while let Some(piece) = database.next().await.map_err(io::Error::other)? {
+            space.take(piece.len() as u64)?;
             file.write_all(&piece).await?;
         }
         file.flush().await

@@ -62,7 +62,7 @@ impl DraftWriter {
         }
     }
 
-    /// Begins a draft for the store in `dir`.
+    /// Begins a draft for the store in `dir`. Fails also if an earlier one has.
     pub(super) fn write(&self, dir: &FilePath, pieces: &[Bytes]) -> Result<Arc<Draft>, DiskError> {
         let dir = match &self.purpose {
             Purpose::FirstStore { drafts_dir } => drafts_dir,
@@ -79,8 +79,13 @@ impl DraftWriter {
             finished.finish(&writer, &pieces, &purpose)?;
             cached.lock().add(Arc::clone(&finished));
             Ok(())
-        });
+        })?;
         Ok(draft)
+    }
+
+    /// Waits for the drafts so far, and returns the error of the first that has failed.
+    pub(super) fn wait(&self) -> Result<(), DiskError> {
+        self.writes.wait()
     }
 
     /// Does the part that is not left to the other thread. Returns the descriptor for writing.
@@ -122,15 +127,32 @@ impl Draft {
     /// Makes it durable. `writer` must be the descriptor for all its writes, or an error could be missed.
     fn finish(&self, writer: &File, pieces: &[Bytes], purpose: &Purpose) -> Result<(), DiskError> {
         let written = match purpose {
-            Purpose::RunningMember(steps) => {
-                let mut steps = steps.lock();
-                let appended = pieces.iter().try_for_each(|p| steps.append(writer, p));
-                appended.and_then(|()| steps.sync(writer))
-            }
-            Purpose::FirstStore { .. } => writer.sync_data(),
+            Purpose::RunningMember(steps) => self.write_in_steps(writer, pieces, &mut steps.lock()),
+            Purpose::FirstStore { .. } => writer.sync_data().map_err(self.failed("sync")),
         };
-        let written = written.map_err(|error| disk_error("write", self.path().clone(), &error));
         self.written.get_or_init(|| written).clone()
+    }
+
+    fn write_in_steps(
+        &self,
+        mut writer: &File,
+        pieces: &[Bytes],
+        steps: &mut StreamSteps,
+    ) -> Result<(), DiskError> {
+        for mut rest in pieces.iter().map(Bytes::as_ref) {
+            while !rest.is_empty() {
+                let now = steps.cut(&mut rest);
+                writer.write_all(now).map_err(self.failed("write"))?;
+                if steps.ends_with(now.len() as u64) {
+                    steps.sync(writer).map_err(self.failed("sync"))?;
+                }
+            }
+        }
+        steps.sync(writer).map_err(self.failed("sync"))
+    }
+
+    fn failed(&self, operation: &'static str) -> impl Fn(io::Error) -> DiskError {
+        move |error| disk_error(operation, self.path().clone(), &error)
     }
 
     fn wait(&self) -> Result<&OpenFile, DiskError> {
@@ -251,8 +273,22 @@ mod tests {
         let (_, draft) = writer.create(FilePath::new("0.draft"), &pieces).unwrap();
         let read_only = File::open(dir.path().join("0.draft")).unwrap();
         let failed = draft.finish(&read_only, &pieces, &writer.purpose);
+        assert_eq!(failed.clone().unwrap_err().operation, "write");
         assert_eq!(draft.read(0, 4), Err(failed.unwrap_err()));
         assert!(draft.read_cached(0, 4).is_err());
+    }
+
+    #[test]
+    fn a_failed_sync_is_reported_as_such() {
+        let (dir, pieces) = (tempfile::tempdir().unwrap(), ["abcd".into()]);
+        // A pipe takes writes, but no sync.
+        let (_reader, pipe) = io::pipe().unwrap();
+        let pipe = File::from(std::os::fd::OwnedFd::from(pipe));
+        for (writer, name) in writers(dir.path()).iter().zip(["0.draft", "1.draft"]) {
+            let (_, draft) = writer.create(FilePath::new(name), &pieces).unwrap();
+            let error = draft.finish(&pipe, &pieces, &writer.purpose).unwrap_err();
+            assert_eq!((error.operation, error.path.as_str()), ("sync", name));
+        }
     }
 
     #[test]

@@ -19,13 +19,20 @@ struct Jobs {
 impl LateWrites {
     /// Begins a job once the last has ended, at the priority of this thread. It runs once: here, if no
     /// thread can be started.
-    pub(super) fn begin(&self, job: impl Fn() -> Result<(), DiskError> + Clone + Send + 'static) {
-        let mut jobs = self.idle();
+    ///
+    /// # Errors
+    /// That of an earlier job. Then this one does not run.
+    pub(super) fn begin(
+        &self,
+        job: impl Fn() -> Result<(), DiskError> + Clone + Send + 'static,
+    ) -> Result<(), DiskError> {
+        let mut jobs = self.idle()?;
         let writer = thread::Builder::new().name("drafts".to_owned());
         match writer.spawn(job.clone()) {
             Ok(running) => jobs.running = Some(running),
-            Err(_) => jobs.ended(job()),
+            Err(_) => jobs.failed = job().err(),
         }
+        Ok(())
     }
 
     /// Waits until all files are durable.
@@ -33,21 +40,15 @@ impl LateWrites {
     /// # Errors
     /// That of the first job that has failed.
     pub(crate) fn wait(&self) -> Result<(), DiskError> {
-        self.idle().failed.clone().map_or(Ok(()), Err)
+        self.idle().map(drop)
     }
 
-    fn idle(&self) -> MutexGuard<'_, Jobs> {
+    fn idle(&self) -> Result<MutexGuard<'_, Jobs>, DiskError> {
         let mut jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(running) = jobs.running.take() {
-            jobs.ended(running.join().expect("a write does not panic"));
+            jobs.failed = running.join().expect("a write does not panic").err();
         }
-        jobs
-    }
-}
-
-impl Jobs {
-    fn ended(&mut self, result: Result<(), DiskError>) {
-        self.failed = self.failed.take().or(result.err());
+        jobs.failed.clone().map_or(Ok(jobs), Err)
     }
 }
 
@@ -55,12 +56,13 @@ impl Jobs {
 impl LateWrites {
     /// Begins the sync of a pipe, which fails.
     pub(crate) fn fail(&self) {
-        self.begin(|| {
+        let begun = self.begin(|| {
             let pipe = std::os::fd::OwnedFd::from(std::io::pipe().unwrap().1);
             let path = tenet_base::disk::FilePath::new("pipe");
             let synced = std::fs::File::from(pipe).sync_data();
             synced.map_err(|error| super::disk_error("sync", path, &error))
         });
+        begun.unwrap();
     }
 }
 
@@ -69,13 +71,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failure_is_reported_also_after_later_jobs() {
+    fn after_a_failure_no_job_runs_and_every_wait_fails() {
         let writes = LateWrites::default();
-        writes.begin(|| Ok(()));
+        writes.begin(|| Ok(())).unwrap();
         assert_eq!(writes.wait(), Ok(()));
         writes.clone().fail();
         for _ in 0..2 {
-            writes.begin(|| Ok(()));
+            assert!(writes.begin(|| panic!("it runs")).is_err());
             assert_eq!(writes.wait().unwrap_err().path.as_str(), "pipe");
         }
     }

@@ -3,7 +3,7 @@
 use super::drafts::DraftWriter;
 use super::system::create_new;
 use super::view::OpenFile;
-use super::{LateWrites, Roots, disk_error};
+use super::{LateWrites, Roots, SnapshotSpace, disk_error};
 use bytes::Bytes;
 use std::fs;
 use std::io;
@@ -20,8 +20,12 @@ pub(crate) struct ScratchFile {
     len_bytes: u64,
     /// Otherwise the system writes gigabytes at once, and a log on the same disk waits for them.
     is_synced_in_steps: bool,
+    /// What a running member can spare.
+    space: Option<SnapshotSpace>,
     /// What takes the values instead, until it fails.
     drafts: Option<DraftWriter>,
+    /// Why it takes no more values in any form: a draft was lost, or the space is used up.
+    failed: Option<DiskError>,
 }
 
 impl ScratchFile {
@@ -37,7 +41,9 @@ impl ScratchFile {
             file: Arc::new(OpenFile { path, file }),
             len_bytes: 0,
             is_synced_in_steps: false,
+            space: None,
             drafts: None,
+            failed: None,
         })
     }
 
@@ -50,9 +56,11 @@ impl ScratchFile {
         cached_bytes_max: u64,
         writes: &LateWrites,
     ) -> Self {
+        let space = SnapshotSpace::new(roots.data_dir.clone());
         let drafts = DraftWriter::of_member(roots, cached_bytes_max, writes.clone());
         ScratchFile {
             is_synced_in_steps: true,
+            space: Some(space),
             drafts: Some(drafts),
             ..self
         }
@@ -71,6 +79,16 @@ impl ScratchFile {
         })
     }
 
+    /// Checks that so many more bytes may be written to `path`.
+    fn admit(&mut self, path: &FilePath, bytes: usize) -> Result<(), DiskError> {
+        if let (None, Some(space)) = (&self.failed, &mut self.space)
+            && let Err(error) = space.take(bytes as u64)
+        {
+            self.failed = Some(disk_error("write", path.clone(), &error));
+        }
+        self.failed.clone().map_or(Ok(()), Err)
+    }
+
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let offset = self.len_bytes;
         self.file.file.write_all_at(bytes, offset)?;
@@ -85,6 +103,7 @@ impl ScratchFile {
 
 impl Scratch for ScratchFile {
     fn keep(&mut self, bytes: &[u8]) -> Result<(Arc<dyn FileReader>, u64), DiskError> {
+        self.admit(&self.file.path.clone(), bytes.len())?;
         let offset = self.len_bytes;
         let written = self.append(bytes);
         written.map_err(|error| disk_error("write", self.file.path.clone(), &error))?;
@@ -102,14 +121,18 @@ impl Drafts for ScratchFile {
         dir: &FilePath,
         pieces: &[Bytes],
     ) -> Result<(FilePath, Arc<dyn FileReader>), DiskError> {
+        self.admit(dir, pieces.iter().map(Bytes::len).sum())?;
         let drafts = self.drafts.take().expect("it has offered drafts");
         let draft = drafts.write(dir, pieces).inspect_err(|error| {
-            tracing::warn!(
-                path = %error.path,
-                error = error.reason,
-                "failed to write values as files of the store; they will be copied, \
-                 which needs twice the space"
-            );
+            self.failed = drafts.wait().err();
+            if self.failed.is_none() {
+                tracing::warn!(
+                    path = %error.path,
+                    error = error.reason,
+                    "failed to write values as files of the store; they will be copied, \
+                     which needs twice the space"
+                );
+            }
         })?;
         self.drafts = Some(drafts);
         Ok((draft.path().clone(), draft))
@@ -135,5 +158,17 @@ mod tests {
         assert!(scratch.drafts().is_none());
         let (reader, offset) = scratch.keep(b"ab").unwrap();
         assert_eq!(reader.read(offset, 2).unwrap(), "ab");
+    }
+
+    #[test]
+    fn after_a_draft_was_lost_nothing_is_kept() {
+        let dir = tempfile::tempdir().unwrap();
+        let (data_dir, wal_dir) = (dir.path().to_owned(), None);
+        let (roots, writes) = (Roots { data_dir, wal_dir }, LateWrites::default());
+        let mut scratch = ScratchFile::staged(&roots, FilePath::new(""), &writes).unwrap();
+        writes.fail();
+        let drafts = scratch.drafts().unwrap();
+        assert!(drafts.write(&FilePath::new(""), &["a".into()]).is_err());
+        assert_eq!(scratch.keep(b"ab").map(drop), writes.wait());
     }
 }

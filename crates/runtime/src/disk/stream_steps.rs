@@ -4,7 +4,7 @@
 //! slow that small steps would hold up the snapshot.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, STORE_UNSYNCED_BYTES_MAX};
 
@@ -52,18 +52,12 @@ impl StreamSteps {
         Ok(())
     }
 
-    /// Appends to the file, and syncs wherever a step ends.
-    pub(super) fn append(&mut self, mut file: &File, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
-            let left = (self.step_bytes() - self.unsynced_bytes) as usize;
-            let (now, later) = bytes.split_at(left.min(bytes.len()));
-            file.write_all(now)?;
-            if self.ends_with(now.len() as u64) {
-                self.sync(file)?;
-            }
-            bytes = later;
-        }
-        Ok(())
+    /// Cuts from the front of `bytes` what still belongs to this step.
+    pub(super) fn cut<'a>(&self, bytes: &mut &'a [u8]) -> &'a [u8] {
+        let left = (self.step_bytes() - self.unsynced_bytes) as usize;
+        let (now, later) = bytes.split_at(left.min(bytes.len()));
+        *bytes = later;
+        now
     }
 
     fn step_bytes(&self) -> u64 {
@@ -119,16 +113,20 @@ mod tests {
 
     #[test]
     fn a_long_write_is_cut_where_steps_end() {
-        let file = tempfile::NamedTempFile::new().unwrap();
         let mut steps = StreamSteps::new(BYTES_PER_MS);
-        // So the disk counts as fast, whatever it is.
-        steps.fastest_sync = Duration::ZERO;
         let len = PROBES * SNAPSHOT_BLOB_BYTES as u64 + 2 * BYTES_PER_MS + 7;
         let bytes = Vec::from_iter((0..len).map(|at| (at % 251) as u8));
-        for piece in [&bytes[..5], &bytes[5..]] {
-            steps.append(file.as_file(), piece).unwrap();
+        let mut written = Vec::new();
+        for mut piece in [&bytes[..5], &bytes[5..]] {
+            while !piece.is_empty() {
+                let now = steps.cut(&mut piece);
+                written.extend_from_slice(now);
+                if steps.ends_with(now.len() as u64) {
+                    steps.synced(Duration::ZERO);
+                }
+            }
         }
         assert_eq!((steps.syncs, steps.unsynced_bytes), (PROBES + 2, 7));
-        assert!(std::fs::read(file.path()).unwrap() == bytes);
+        assert!(written == bytes);
     }
 }

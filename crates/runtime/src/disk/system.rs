@@ -6,8 +6,9 @@ use nix::fcntl::{FallocateFlags, FcntlArg, fallocate, fcntl};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
+use tenet_base::disk::DiskSpace;
 
 /// Repeats a call while signals interrupt it. The standard library does so for most calls, but not
 /// for all.
@@ -62,6 +63,16 @@ pub(super) fn list(path: &Path) -> io::Result<Option<Vec<String>>> {
     }
     names.sort();
     Ok(Some(names))
+}
+
+/// The space of the file system that has `path`.
+pub(super) fn space(path: &Path) -> io::Result<DiskSpace> {
+    let found = uninterrupted(|| Ok(rustix::fs::statvfs(path)?))?;
+    Ok(DiskSpace {
+        free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
+        capacity_bytes: found.f_blocks.saturating_mul(found.f_frsize),
+        file_system: path.metadata()?.dev(),
+    })
 }
 
 /// Creates a file for its owner alone. Fails if it exists.

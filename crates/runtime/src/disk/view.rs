@@ -1,7 +1,7 @@
 //! Reads the real file system, on the calling thread. It knows nothing of the files that are open for writing.
 
 use super::closer::ClosedLater;
-use super::system::{fill, list, open_without_access_times, read_past_cache, uninterrupted};
+use super::system::{fill, list, open_without_access_times, read_past_cache, space};
 use super::{RealDisk, disk_error, is_store_segment};
 use crate::cores::RealCores;
 use bytes::{Bytes, BytesMut};
@@ -10,7 +10,7 @@ use rustix::io::{Errno, ReadWriteFlags};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use tenet_base::cores::Cores;
@@ -94,13 +94,7 @@ impl DiskView for RealDisk {
         // A missing file counts to the file system of its closest existing ancestor.
         let there = full.ancestors().find(|place| place.exists());
         let there = there.unwrap_or(Path::new("/"));
-        let failed = |error: io::Error| disk_error("read free space for", path.clone(), &error);
-        let found = uninterrupted(|| Ok(rustix::fs::statvfs(there)?)).map_err(failed)?;
-        Ok(DiskSpace {
-            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
-            capacity_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            file_system: there.metadata().map_err(failed)?.dev(),
-        })
+        space(there).map_err(|error| disk_error("read free space for", path.clone(), &error))
     }
 }
 
