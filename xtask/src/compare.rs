@@ -72,9 +72,9 @@ usage: cargo xtask compare [options]
                   or bare-disk;
                   lists, store, short, many, stalls, threads, key-forms, objects, aged, leased-keys,
                   recovery, distance, cold-gets and costly-writes need root for cgroups and cold files,
-                  stalls 40 GB of disk, recovery 22 GB (16 stay in target/compare/inputs),
-                  bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo the binary of
-                  `cargo xtask dist --pgo`
+                  stalls 40 GB of disk and 12 in /dev/shm, recovery 22 GB (16 stay in
+                  target/compare/inputs), bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo
+                  the binary of `cargo xtask dist --pgo`
   --rounds N      rounds (5), at least 3 for results that are kept
   --keys N        number of keys in lists, store, short, big-reads, many, stalls, threads,
                   key-forms, objects, aged, leased-keys, recovery and distance

@@ -60,6 +60,7 @@ pub(super) struct Contender {
     has_tls: bool,
     /// What is added to a round trip between members.
     distance: Option<Duration>,
+    is_in_memory: bool,
 }
 
 /// A running server. Dropping it stops the process and deletes its directory.
@@ -105,6 +106,7 @@ impl Contender {
             core: SERVER_CORE,
             has_tls: false,
             distance: None,
+            is_in_memory: false,
         }
     }
 
@@ -128,6 +130,14 @@ impl Contender {
     pub(super) fn apart(&self, round_trip: Duration) -> Contender {
         Contender {
             distance: Some(round_trip),
+            ..self.clone()
+        }
+    }
+
+    /// The same program with its directory in memory, in place of a disk of its own.
+    pub(super) fn in_memory(&self) -> Contender {
+        Contender {
+            is_in_memory: true,
             ..self.clone()
         }
     }
@@ -204,12 +214,11 @@ impl Contender {
         place: &Place,
         cgroup: Option<Cgroup>,
     ) -> Result<Server, Failure> {
-        let folder = repo.path(format!(
-            "target/compare/{}-{}-{}",
-            self.kind.name(),
-            process::id(),
-            place.client
-        ));
+        let name = format!("{}-{}-{}", self.kind.name(), process::id(), place.client);
+        let folder = match self.is_in_memory {
+            true => Path::new("/dev/shm").join(name),
+            false => repo.path("target/compare").join(name),
+        };
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).map_err(|source| Failure::File {
             path: folder.display().to_string(),

@@ -21,22 +21,22 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
-The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and for five minutes, which may be longer than the long ones take.
+The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and for two minutes, about as long as the long ones.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
 The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 5 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The results depend on the host. On one with a newer EPYC (Zen 5), at fa5b2ef2, p99.9 of puts was 2.8 ms in a quiet store and at most 5.2 ms beside any work, and the start took 0.76 s.
-The snapshot is saved to the member's disk, and the new member shares its disk and its core. Both write more than 10 GB.
-The new member runs under `nice -n 10`, in place of a processor of its own. At equal priority, calls wait for the core while it replays the log.
-On a machine of its own, its page cache would cause no reports that stop the leader's disk. With `--preload-bytes=0` it keeps no values there.
+The snapshot is saved to the member's disk. It has more than 10 GB, and so has the one that a new member gets.
+That member shares the leader's core. It runs under `nice -n 10`, in place of a processor of its own: at equal priority, calls wait for the core while it replays the log.
+Its directory is in memory first, in place of a disk of its own, and then on the leader's disk. There the eviction of its page cache causes reports, which members on separate machines are spared. With `--preload-bytes=0` it keeps no values in that cache.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
 
 /// The windows of a quiet store, and of work that is done at once.
 const SHORT_WINDOWS: u32 = 3;
-/// Five minutes, which a snapshot takes on a slow disk.
-const LONG_WINDOWS: u32 = 30;
+/// Two minutes, which a snapshot may take.
+const LONG_WINDOWS: u32 = 12;
 
 /// Work that runs beside the puts and gets.
 type Work<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
@@ -68,7 +68,7 @@ pub(super) fn stalls(
         added.map(|added| drop(keep.send(added)))
     };
     let uncached = contender.with_flags("--preload-bytes=0");
-    let works: [(&str, Work<'_>); 8] = [
+    let works: [(&str, Work<'_>); 9] = [
         ("nothing", &|| idle(SHORT_WINDOWS)),
         ("a compaction, with a checkpoint of the index", &|| {
             compact(&server, bench).and_then(|()| idle(SHORT_WINDOWS))
@@ -81,10 +81,14 @@ pub(super) fn stalls(
             ctl(&format!("snapshot save {}", file.display()))
         }),
         ("nothing, for longer", &|| idle(long_windows)),
-        ("a member that catches up with `--preload-bytes=0`", &|| {
-            join(&uncached)
+        ("a member that catches up on a disk of its own", &|| {
+            join(&contender.in_memory())
         }),
-        ("a member that catches up", &|| join(contender)),
+        (
+            "one on the leader's disk, with `--preload-bytes=0`",
+            &|| join(&uncached),
+        ),
+        ("one on the leader's disk", &|| join(contender)),
     ];
     let mut measured = Vec::new();
     for (name, work) in works {
