@@ -5,8 +5,8 @@
 //! the time, however fast it is. They never stop: on a disk that is always slow they take that
 //! multiple longer. Without writes, or beside a WAL that keeps up, they only take [turns](Turn).
 //!
-//! Only a backup, which is never urgent, also rests beside writes that are still fast. It keeps
-//! two cores and the disk busy, and a limit on those would stop all calls before a sync is slow.
+//! Only a backup, which is never urgent, also rests beside writes that are still fast. It keeps two
+//! cores and the disk busy, and a limit on those would stop all calls before a sync is slow.
 
 use crate::background::Turn;
 use parking_lot::Mutex;

@@ -5,7 +5,8 @@
 
 use super::system::space;
 use std::io::{self, ErrorKind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use tenet_base::disk::DiskSpace;
 use tenet_base::limits::{SNAPSHOT_SPACE_STEP_BYTES, STORE_FLUSH_BYTES};
 
 /// The space that one file or all drafts of a snapshot may take.
@@ -33,9 +34,19 @@ impl SnapshotSpace {
     /// # Errors
     /// If they do not fit beside the reserve. Where the free space is not known, they do.
     pub fn take(&mut self, bytes: u64) -> io::Result<()> {
+        self.take_with(bytes, space)
+    }
+
+    fn take_with(
+        &mut self,
+        bytes: u64,
+        look: impl FnOnce(&Path) -> io::Result<DiskSpace>,
+    ) -> io::Result<()> {
         if bytes > self.granted_bytes {
             let wanted_bytes = bytes.max(SNAPSHOT_SPACE_STEP_BYTES);
-            if let Ok(found) = space(&self.path)
+            // Some file systems report zero for all sizes.
+            if let Ok(found) = look(&self.path)
+                && found.capacity_bytes > 0
                 && tenet_member::spare_bytes(found) < wanted_bytes
             {
                 let text = "no space left but the reserve of the member";
@@ -52,19 +63,36 @@ impl SnapshotSpace {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_disk_without_spare_space_takes_only_as_much_as_a_flush() {
-        // This file system has no blocks.
-        let mut full = SnapshotSpace::new("/proc".into());
-        full.take(STORE_FLUSH_BYTES).unwrap();
-        assert_eq!(full.take(1).unwrap_err().kind(), ErrorKind::StorageFull);
+    const MIB: u64 = 1 << 20;
+
+    /// Writes up to a GiB in pieces, and returns how many MiB were admitted.
+    fn taken_mib(free_mib: u64, capacity_mib: u64) -> u64 {
+        let mut space = SnapshotSpace::new(PathBuf::new());
+        let admitted = (0..1_024).take_while(|written_mib| {
+            let found = DiskSpace {
+                free_bytes: free_mib.saturating_sub(*written_mib) * MIB,
+                capacity_bytes: capacity_mib * MIB,
+                file_system: 1,
+            };
+            space.take_with(MIB, |_| Ok(found)).is_ok()
+        });
+        admitted.count() as u64
     }
 
     #[test]
-    fn a_disk_takes_what_fits() {
+    fn a_snapshot_leaves_the_reserve_unless_it_is_as_small_as_a_flush() {
+        // Reserve and ballast are an eighth each of so small a file system.
+        assert_eq!(taken_mib(160, 160), 120);
+        assert_eq!(taken_mib(10, 160), STORE_FLUSH_BYTES / MIB);
+    }
+
+    #[test]
+    fn a_file_system_of_unknown_size_takes_everything() {
+        assert_eq!(taken_mib(0, 0), 1_024);
         let dir = tempfile::tempdir().unwrap();
-        let mut space = SnapshotSpace::new(dir.path().to_owned());
-        (0..9).for_each(|_| space.take(STORE_FLUSH_BYTES / 3).unwrap());
-        assert!(space.take(u64::MAX).is_err());
+        let take_all = |path| SnapshotSpace::new(path).take(u64::MAX);
+        take_all(dir.path().join("missing")).unwrap();
+        let error = take_all(dir.path().to_owned()).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::StorageFull);
     }
 }
