@@ -70,6 +70,7 @@ func Run(ctx context.Context, binary, folder string, flags []string) (Report, er
 		do   func(context.Context) error
 	}{
 		{"connect", r.connect}, {"fill", r.fill}, {"see the alarm", r.seeAlarm},
+		{"wait for the last flush", r.awaitSteadySpace},
 		{"fill the rest", r.takeRest}, {"read from a full disk", r.readAll},
 		{"kill and start on a full disk", r.restart}, {"see the alarm after the start", r.seeAlarm},
 		{"read after the start", r.readAll}, {"get a write rejected", r.beRefused},
@@ -132,6 +133,24 @@ func (r *run) seeAlarm(ctx context.Context) error {
 		}
 	}
 	return errors.New("no NOSPACE alarm was raised")
+}
+
+// awaitSteadySpace waits until the free space has not changed for a second. A flush that fails while
+// the disk is being filled gives up the ballast, whose space the other file would then take too.
+func (r *run) awaitSteadySpace(context.Context) error {
+	last, since := uint64(0), time.Now()
+	for deadline := since.Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		_, free, err := r.space()
+		if err != nil {
+			return err
+		}
+		if free != last {
+			last, since = free, time.Now()
+		} else if time.Since(since) >= time.Second {
+			return nil
+		}
+	}
+	return errors.New("the free space keeps changing")
 }
 
 // takeRest fills the file system with a file that is not the server's.
