@@ -18,6 +18,9 @@ use tenet_base::limits::{
     SPACE_TAKEN_PER_MS_MAX, STORE_FLUSH_BYTES, WAL_SEGMENT_BYTES,
 };
 
+/// The room that is kept for the segments of a flush.
+const FLUSH_BYTES: u64 = 2 * STORE_FLUSH_BYTES;
+
 /// The result of a check of the disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpaceReport {
@@ -99,9 +102,8 @@ impl Space {
     /// Evaluates the space of the store's and the WAL's file systems. Returns operations on the
     /// ballast files, and the result.
     pub(crate) fn check(&mut self, store: DiskSpace, log: DiskSpace) -> (Vec<DiskOp>, SpaceReport) {
-        let flush_bytes = 2 * STORE_FLUSH_BYTES + self.side_bytes;
-        let ballast_bytes = part(store, BALLAST_BYTES + flush_bytes);
-        let reserve = part(store, SPACE_RESERVE_BYTES + flush_bytes);
+        let flush_bytes = FLUSH_BYTES + self.side_bytes;
+        let (reserve, ballast_bytes) = reserve_and_ballast(store, flush_bytes);
         let wanted = reserve + ballast_bytes;
         let log_ballast_bytes = match log.file_system == store.file_system {
             true => 0,
@@ -160,9 +162,16 @@ impl Space {
 /// It leaves space for a ballast beside the one that is there, which is a margin for the side files.
 #[must_use]
 pub fn spare_bytes(store: DiskSpace) -> u64 {
-    let kept = [SPACE_RESERVE_BYTES, BALLAST_BYTES];
-    let kept = kept.map(|bytes| part(store, bytes + 2 * STORE_FLUSH_BYTES));
-    store.free_bytes.saturating_sub(kept.iter().sum())
+    let (reserve, ballast_bytes) = reserve_and_ballast(store, FLUSH_BYTES);
+    store.free_bytes.saturating_sub(reserve + ballast_bytes)
+}
+
+/// Their sizes on the file system of the store. Each has room for a flush.
+fn reserve_and_ballast(store: DiskSpace, flush_bytes: u64) -> (u64, u64) {
+    (
+        part(store, SPACE_RESERVE_BYTES + flush_bytes),
+        part(store, BALLAST_BYTES + flush_bytes),
+    )
 }
 
 /// So many bytes, or fewer on a small file system.

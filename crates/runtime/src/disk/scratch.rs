@@ -18,9 +18,7 @@ use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
 pub(crate) struct ScratchFile {
     file: Arc<OpenFile>,
     len_bytes: u64,
-    /// Otherwise the system writes gigabytes at once, and a log on the same disk waits for them.
-    is_synced_in_steps: bool,
-    /// What a running member can spare.
+    /// What the member can spare, if it is running.
     space: Option<SnapshotSpace>,
     /// What takes the values instead, until it fails.
     drafts: Option<DraftWriter>,
@@ -40,7 +38,6 @@ impl ScratchFile {
         Ok(ScratchFile {
             file: Arc::new(OpenFile { path, file }),
             len_bytes: 0,
-            is_synced_in_steps: false,
             space: None,
             drafts: None,
             failed: None,
@@ -59,7 +56,6 @@ impl ScratchFile {
         let space = SnapshotSpace::new(roots.data_dir.clone());
         let drafts = DraftWriter::of_member(roots, cached_bytes_max, writes.clone());
         ScratchFile {
-            is_synced_in_steps: true,
             space: Some(space),
             drafts: Some(drafts),
             ..self
@@ -94,7 +90,8 @@ impl ScratchFile {
         self.file.file.write_all_at(bytes, offset)?;
         self.len_bytes += bytes.len() as u64;
         let step = |bytes: u64| bytes / STORE_UNSYNCED_BYTES_MAX;
-        if self.is_synced_in_steps && step(self.len_bytes) > step(offset) {
+        // Otherwise the system writes gigabytes at once, and a running member's log waits for them.
+        if self.space.is_some() && step(self.len_bytes) > step(offset) {
             self.file.file.sync_data()?;
         }
         Ok(())
