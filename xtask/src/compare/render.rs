@@ -379,7 +379,7 @@ Runs last 2 s. That with 10 million keys and the slow disk has 4 million puts, d
 An earlier commit skips the rows with 1 to 1,000 clients, so its index has less history when the disk is slow.
 Deletes draw from the keys that there were at first, so a few in a hundred find theirs gone.
 The machine evicts its page cache although memory is free, so the files of the store are read before each run of gets, or dropped where the row says so. `disk reads` are the pages of 4 kB that a get has read from the disk. See also [cold-gets](#cold-gets).
-The times depend on the processor. A Xeon with 2.0 GHz needs about twice as long: at c254f56f its applier took 2.1 us for a put among a million keys, and 2.8 among 10 million, both in runs of 2 s.
+The times depend on the processor. For a put among a million keys and among 10 million, the applier took 1.0 and 1.4 us on a newer EPYC (Zen 5) at 0cbec23c, and 2.1 and 2.8 us on a Xeon with 2.0 GHz at c254f56f, there in runs of 2 s.
 ";
 
 fn threads_table(method: &str, more: &[&str], raw: &Value) -> String {
