@@ -143,8 +143,6 @@ pub enum BootError {
         path: FilePath,
         error: Box<TakeInError>,
     },
-    #[error("cannot take over the data directory: {0}. It is still etcd's")]
-    NotTakenOver(Box<TakeInError>),
     #[error(
         "{path} was written by etcd 3.4 or earlier: start etcd 3.5, 3.6 or 3.7 on this directory once, \
          or restore a snapshot into an empty directory"

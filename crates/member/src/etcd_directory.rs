@@ -95,7 +95,8 @@ impl EtcdDirectory {
     /// in `scratch` until they are in the store.
     ///
     /// # Errors
-    /// If an entry is damaged or not known to this version, or the values cannot be written.
+    /// If an entry is damaged or not known to this version; [`BootError::Disk`] if the values cannot be
+    /// written.
     pub fn state(
         &self,
         database: impl Source,
@@ -284,7 +285,7 @@ fn configuration(state: &State) -> ConfState {
 
 fn unusable(path: &FilePath, error: TakeInError) -> BootError {
     match error {
-        TakeInError::Scratch(_) => BootError::NotTakenOver(Box::new(error)),
+        TakeInError::Scratch(error) => BootError::Disk(error),
         error => BootError::Database {
             path: path.clone(),
             error: Box::new(error),
@@ -306,23 +307,5 @@ impl Source for DatabaseFile {
     fn read_at(&self, offset: u64, len: usize) -> Result<Bytes, SourceError> {
         let read = self.reader.read(offset, len);
         read.map_err(|error| SourceError(error.reason))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tenet_base::memory_disk::MemoryScratch;
-
-    #[test]
-    fn a_full_disk_is_not_blamed_on_the_database() {
-        let full = MemoryScratch { room_bytes: 0 }.keep(b"a").map(drop);
-        let error = TakeInError::Scratch(full.unwrap_err());
-        assert_eq!(
-            unusable(&FilePath::new("member/snap/db"), error).to_string(),
-            "cannot take over the data directory: failed to write the values of the snapshot: \
-             write scratch: there is no space left; make space for about its size on the disk of \
-             the data directory. It is still etcd's"
-        );
     }
 }

@@ -37,7 +37,10 @@ pub enum StartError {
         needed_bytes: u64,
         free_bytes: u64,
     },
-    #[error("cannot take over the data directory {path}: {error}. It is still etcd's")]
+    #[error(
+        "cannot take over the data directory {path}: {error}; {remedy}. It is still etcd's",
+        remedy = error.remedy()
+    )]
     NotTakenOver {
         path: PathBuf,
         error: Box<RestoreError>,

@@ -14,7 +14,7 @@ use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 use tenet_base::disk::{DiskOp, DiskView as _, FilePath};
 use tenet_bolt::{Source, SourceError};
-use tenet_member::{EtcdDirectory, Options};
+use tenet_member::{BootError, EtcdDirectory, Options};
 
 /// The time between two messages about the progress.
 const PROGRESS: Duration = Duration::from_secs(1);
@@ -61,17 +61,13 @@ fn write_store(
         path: path.clone(),
         error,
     })?;
-    let (drafts, writes) = (FilePath::new(DRAFTS_DIR), LateWrites::default());
-    disk.run(vec![DiskOp::CreateDir {
-        path: drafts.clone(),
-    }])?;
-    let scratch =
-        ScratchFile::staged(roots, drafts, &writes).map_err(|error| StartError::Write {
-            what: "data",
-            path: roots.data_dir.join(DRAFTS_DIR),
-            error,
-        })?;
-    let mut state = directory.state(source, options, Box::new(scratch))?;
+    let writes = LateWrites::default();
+    let scratch = scratch(roots, disk, &writes).map_err(|error| not_taken(roots, error))?;
+    let state = directory.state(source, options, Box::new(scratch));
+    let mut state = state.map_err(|error| match error {
+        BootError::Disk(error) => not_taken(roots, error.into()),
+        error => error.into(),
+    })?;
     let revision = state.revision();
     tracing::info!(revision = revision.get(), "writing the store");
     let written = write_files(directory.takeover(&mut state, options), &writes, disk);
@@ -90,6 +86,19 @@ fn write_store(
          remove it"
     );
     Ok(())
+}
+
+fn scratch(
+    roots: &Roots,
+    disk: &mut RealDisk,
+    writes: &LateWrites,
+) -> Result<ScratchFile, RestoreError> {
+    let drafts = FilePath::new(DRAFTS_DIR);
+    let path = roots.locate(&drafts);
+    disk.run(vec![DiskOp::CreateDir {
+        path: drafts.clone(),
+    }])?;
+    ScratchFile::staged(roots, drafts, writes).map_err(|error| RestoreError::Io { path, error })
 }
 
 fn check_space(

@@ -43,6 +43,22 @@ pub enum RestoreError {
     Abandoned(#[from] Abandoned),
 }
 
+impl RestoreError {
+    /// What to do after files could not be written.
+    pub(crate) fn remedy(&self) -> &'static str {
+        let no_space = match self {
+            Self::Io { error, .. } => error.kind() == io::ErrorKind::StorageFull,
+            Self::Disk(error) | Self::Store(KeeperError::Disk(error)) => error.no_space,
+            Self::Abandoned(Abandoned::NoSpace(_)) => true,
+            _ => false,
+        };
+        match no_space {
+            true => "make space on its disk",
+            false => "check its disk",
+        }
+    }
+}
+
 /// The directory that a new ext file system contains.
 const LOST_AND_FOUND: &str = "lost+found";
 
