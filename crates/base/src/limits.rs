@@ -567,6 +567,8 @@ pub const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;
 /// The newest values of a received snapshot that are left in the page cache. All of a large one would
 /// push out everything else that the machine uses.
 pub const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// The same on a virtual machine that hands its page cache back to its host.
+pub const SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Values of a snapshot that stay in memory once its disk takes no more, in the hope that there is space
 /// by the time of its flush. A snapshot that needs more is given up.
 pub const SNAPSHOT_UNWRITTEN_BYTES_MAX: u64 = 128 * 1024 * 1024;

@@ -26,6 +26,7 @@ mod mailbox_tests;
 mod metrics;
 mod node;
 mod options;
+mod page_cache;
 mod peers;
 mod preload;
 mod reads;

@@ -270,7 +270,8 @@ impl Node {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
         let writes = LateWrites::default();
         let scratch = ScratchFile::create(&path.with_extension("scratch"))?;
-        let scratch = scratch.of_member(self.roots().clone(), self.cached_bytes_max(), &writes);
+        let cached_bytes_max = self.snapshot_cached_bytes_max();
+        let scratch = scratch.of_member(self.roots().clone(), cached_bytes_max, &writes);
         let (sender, made) = oneshot::channel();
         background::spawn("snapshot", move || {
             let made = make(&snapshot, Box::new(scratch));

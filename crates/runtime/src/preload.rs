@@ -9,11 +9,10 @@
 use crate::background;
 use crate::disk::{RealDisk, is_store_segment};
 use crate::node::Node;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::disk::DiskView;
-use tenet_base::limits::{PRELOAD_MEMORY_SHARE, PRELOAD_STEP_BYTES};
+use tenet_base::limits::PRELOAD_STEP_BYTES;
 
 impl Node {
     /// Starts to load the newest files of the store into the page cache, up to
@@ -22,12 +21,6 @@ impl Node {
         let node = self.clone();
         // The failure is logged, and only makes the first reads slower.
         let _ = background::spawn("preload", move || run(&node));
-    }
-
-    /// How many bytes of values may be brought into the page cache now.
-    pub(crate) fn cached_bytes_max(&self) -> u64 {
-        let memory = available_bytes(|path| std::fs::read_to_string(path).ok());
-        self.preload_bytes().min(memory / PRELOAD_MEMORY_SHARE)
     }
 }
 
@@ -75,30 +68,6 @@ fn steps(disk: &impl DiskView, bytes_max: u64) -> impl Iterator<Item = u64> {
     })
 }
 
-/// The memory that the machine has available, or the lowest limit of a cgroup of this process if that is
-/// less. Zero if the system says neither.
-fn available_bytes(read: impl Fn(&Path) -> Option<String>) -> u64 {
-    let text = |path: &Path| read(path).unwrap_or_default();
-    let number = |text: &str| text.split_whitespace().next()?.parse::<u64>().ok();
-    let machine = text(Path::new("/proc/meminfo"));
-    let machine_kib = machine
-        .split_once("MemAvailable:")
-        .and_then(|(_, rest)| number(rest));
-    let mut limits = Vec::from_iter(machine_kib.map(|kib| kib.saturating_mul(1024)));
-    for line in text(Path::new("/proc/self/cgroup")).lines() {
-        let (root, own, file) = match (line.strip_prefix("0::/"), line.split_once(":memory:/")) {
-            (Some(own), _) => ("/sys/fs/cgroup", own, "memory.max"),
-            (_, Some((_, own))) => ("/sys/fs/cgroup/memory", own, "memory.limit_in_bytes"),
-            _ => continue,
-        };
-        // A container may see its own group as the root.
-        for group in Path::new(own).ancestors() {
-            limits.extend(number(&text(&Path::new(root).join(group).join(file))));
-        }
-    }
-    limits.into_iter().min().unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,26 +100,5 @@ mod tests {
         assert_eq!(begun.next(), Some(STEP));
         fs::remove_file(file("0a.segment")).unwrap();
         assert_eq!(Vec::from_iter(begun), [9]);
-    }
-
-    #[test]
-    fn the_lowest_limit_of_memory_counts() {
-        let available = |groups: &str| {
-            available_bytes(|path| {
-                Some(String::from(match path.to_str()? {
-                    "/proc/meminfo" => "MemFree:  2 kB\nMemAvailable:   8 kB\nBuffers: 1 kB\n",
-                    "/proc/self/cgroup" => groups,
-                    "/sys/fs/cgroup/pod/memory.max" => "5000\n",
-                    "/sys/fs/cgroup/pod/etcd/memory.max" => "max\n",
-                    "/sys/fs/cgroup/large/memory.max" => "9000\n",
-                    "/sys/fs/cgroup/memory/memory.limit_in_bytes" => "3000\n",
-                    _ => return None,
-                }))
-            })
-        };
-        assert_eq!(available("0::/large\n"), 8_192);
-        assert_eq!(available("0::/pod/etcd\n"), 5_000);
-        assert_eq!(available("5:cpu:/pod\n4:memory:/docker/1\n0::/\n"), 3_000);
-        assert_eq!(available_bytes(|_| None), 0);
     }
 }
