@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-/// The kernel makes reports every two seconds while it has any left.
-const CALM_AFTER: Duration = Duration::from_secs(5);
+use super::watched::forget_files;
+use crate::Failure;
+
+/// The kernel makes reports every two seconds while it has any left, but may begin ten seconds late.
+const CALM_AFTER: Duration = Duration::from_secs(12);
 /// How often that is waited for. A machine that never calms down is measured as it is.
-const WAITS_MAX: usize = 18;
+const WAITS_MAX: usize = 8;
 
 /// The reports so far; none on a machine without such a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,11 +41,19 @@ impl Reports {
     }
 }
 
+/// Empties the page cache, and waits for the reports that follow from that.
+pub(super) fn forget_files_calmly() -> Result<(), Failure> {
+    forget_files()?;
+    compact_memory();
+    wait_for_calm();
+    Ok(())
+}
+
 /// Asks the kernel to compact memory now.
 ///
 /// Only whole blocks of 2 MiB are reported. Those in which a single page is still used would follow
 /// by the gigabyte whenever the kernel compacts memory by itself.
-pub(super) fn compact_memory() {
+fn compact_memory() {
     // A kernel without the file does not compact later either.
     let _ = std::fs::write("/proc/sys/vm/compact_memory", "1");
 }

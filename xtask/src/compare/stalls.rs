@@ -9,12 +9,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::free_pages::{Reports, compact_memory, is_calm, wait_for_calm};
+use super::free_pages::{Reports, forget_files_calmly, is_calm};
 use super::measure::{Bench, new_seed};
 use super::scenario::Measured;
 use super::server::{Contender, End, Server};
 use super::store::{Space, compact, start_again};
-use super::watched::forget_files;
 use crate::Failure;
 use crate::repo::Repo;
 
@@ -23,12 +22,12 @@ pub(super) const METHOD: &str = "\
 10 million keys with values of 1 kB, a fifth of them overwritten. 1,000 puts and 500 gets of random keys a second run in windows of 10 s while the work lasts, and the worst window counts.
 The worst of many windows is worse than the worst of few, so a quiet store is measured twice: as long as the short works, and for two minutes, about as long as the long ones.
 `steal` is the CPU time that the host of the virtual machine took in that window, and `reports` counts how often free memory was handed back to it, which [stops the disk](#bare-disk).
-The machine evicts its page cache although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 5 s without a report. Most gets read from the disk.
+Every 15 s the machine trims its page cache to about 400 MB although memory is free, which causes reports, also without any work. So it is dropped before each kind of work, memory is compacted, and the windows begin after 12 s without a report. Most gets read from the disk.
 A window without such a report is `calm`. The worst of those is shown too, from the rounds that have any.
 The results depend on the host. On one with a newer EPYC (Zen 5), at fa5b2ef2, p99.9 of puts was 2.8 ms in a quiet store and at most 5.2 ms beside any work, and the start took 0.76 s.
 The snapshot is saved to the member's disk. It has more than 10 GB, and so has the one that a new member gets.
 That member shares the leader's core. It runs under `nice -n 10`, in place of a processor of its own: at equal priority, calls wait for the core while it replays the log.
-Its directory is in memory first, in place of a disk of its own, and then on the leader's disk. There the eviction of its page cache causes reports, which members on separate machines are spared. With `--preload-bytes=0` it keeps no values in that cache.
+Its directory is in memory first, in place of a disk of its own, and then on the leader's disk. On a machine like this it [keeps only 64 MiB](store-format.md#jobs) of the snapshot in the page cache.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
@@ -67,8 +66,7 @@ pub(super) fn stalls(
         let added = contender.add_learner(repo, &server, bench);
         added.map(|added| drop(keep.send(added)))
     };
-    let uncached = contender.with_flags("--preload-bytes=0");
-    let works: [(&str, Work<'_>); 9] = [
+    let works: [(&str, Work<'_>); 8] = [
         ("nothing", &|| idle(SHORT_WINDOWS)),
         ("a compaction, with a checkpoint of the index", &|| {
             compact(&server, bench).and_then(|()| idle(SHORT_WINDOWS))
@@ -84,18 +82,12 @@ pub(super) fn stalls(
         ("a member that catches up on a disk of its own", &|| {
             join(&contender.in_memory())
         }),
-        (
-            "one on the leader's disk, with `--preload-bytes=0`",
-            &|| join(&uncached),
-        ),
         ("one on the leader's disk", &|| join(contender)),
     ];
     let mut measured = Vec::new();
     for (name, work) in works {
         if !bench.quick {
-            forget_files()?;
-            compact_memory();
-            wait_for_calm();
+            forget_files_calmly()?;
         }
         let reports = beside(work, || probe(&server, bench, &space, window))?;
         for (calls, report) in ["puts", "gets"].into_iter().zip(reports) {
