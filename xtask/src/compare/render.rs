@@ -170,7 +170,7 @@ fn figures_of_store(scenario: &str) -> Option<&'static [Figure]> {
         scenario if scenario.starts_with("a new member") => &[WORK],
         scenario if scenario.starts_with("list of keys") => &[CPU, P50],
         scenario if scenario.ends_with("after a reboot") => &[START, LISTED],
-        scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999],
+        scenario if scenario.contains("snapshots") => &[SNAPSHOT, GROWTH, P50, P999, REPORTS],
         scenario if scenario.contains("is compacted") => &[KEPT, P999],
         scenario if scenario.ends_with("meanwhile") => &[P999],
         scenario if scenario.starts_with("the store") => &[DISK],

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::free_pages::{Reports, forget_files_calmly};
 use super::measure::Bench;
 use super::scenario::Measured;
 use super::server::{Contender, End, Kind, Server};
@@ -17,6 +18,7 @@ use crate::repo::Repo;
 
 pub(super) const METHOD: &str = "\
 A million keys with values of 300 bytes. Snapshots are saved one after the other on the server's disk, each under a new name.
+Before them the page cache is dropped, and the [reports of free pages](#bare-disk) that follow are waited for.
 The faster server takes more puts beside the compaction, so both are compacted once more before their space is compared.
 
 ";
@@ -259,7 +261,11 @@ fn snapshot(
         files.push(file);
         saved
     };
-    forget_files()?;
+    match bench.quick {
+        true => forget_files()?,
+        false => forget_files_calmly()?,
+    }
+    let reports = Reports::now();
     let memory = Memory::watch(server.process_id());
     let time = if bench.quick { "1s" } else { "5s" };
     let puts = format!(
@@ -275,10 +281,11 @@ fn snapshot(
         save()?;
     }
     let mut report = puts.report()?;
+    report["findings"] = json!({ "snapshot_s": snapshot_s, "memory_growth_mib": growth_mib });
+    reports.note_in(&mut report);
     for file in files {
         let _ = std::fs::remove_file(file);
     }
-    report["findings"] = json!({ "snapshot_s": snapshot_s, "memory_growth_mib": growth_mib });
     Ok(Measured {
         scenario: "puts, 1,000/s, beside snapshots",
         report,
