@@ -19,16 +19,20 @@ impl Node {
 
     /// How many bytes of a snapshot may stay there while it is received.
     pub(crate) fn snapshot_cached_bytes_max(&self) -> u64 {
-        let bytes_max = self.cached_bytes_max();
-        if bytes_max <= SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX || !goes_to_host(Path::new("/")) {
-            return bytes_max;
-        }
-        tracing::info!(
-            "max-bytes" = SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX,
-            "keeping little of the snapshot in the page cache, which this machine hands back to its host"
-        );
-        SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX
+        snapshot_bytes_max(self.cached_bytes_max(), Path::new("/"))
     }
+}
+
+/// Lowers `bytes_max` if the cache of the machine whose files are below `root` goes to its host.
+fn snapshot_bytes_max(bytes_max: u64, root: &Path) -> u64 {
+    if bytes_max <= SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX || !goes_to_host(root) {
+        return bytes_max;
+    }
+    tracing::info!(
+        "max-bytes" = SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX,
+        "keeping little of the snapshot in the page cache, which this machine hands back to its host"
+    );
+    SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX
 }
 
 /// Whether this is a virtual machine that reclaims memory without need, and reports free pages to its host.
@@ -116,6 +120,8 @@ mod tests {
             let counters = format!("pgsteal_kswapd 7\n{counter}\npgscan_proactive 9\n");
             fs::write(root.path().join("proc/vmstat"), counters).unwrap();
             assert_eq!(goes_to_host(root.path()), expected, "{features} {counter}");
+            let kept = [0, 1 << 30].map(|bytes| snapshot_bytes_max(bytes, root.path()));
+            assert_eq!(kept, [0, if expected { 64 << 20 } else { 1 << 30 }]);
         }
     }
 }
