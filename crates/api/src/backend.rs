@@ -12,7 +12,9 @@ use crate::{
     OverviewService, Status,
 };
 use bytes::Bytes;
+use futures_util::TryFutureExt as _;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::ids::MemberId;
@@ -47,6 +49,22 @@ pub trait Backend:
         call: &Call,
         request: pb::RangeRequest,
     ) -> impl Answer<RangeAnswer<Self::LongRange>>;
+    /// The same for Txn.
+    fn open_txn(
+        &self,
+        call: &Call,
+        request: pb::TxnRequest,
+    ) -> impl Answer<Opened<pb::TxnResponse>> {
+        self.txn(call, request).map_ok(Opened::Whole)
+    }
+    /// The same for DeleteRange.
+    fn open_delete_range(
+        &self,
+        call: &Call,
+        request: pb::DeleteRangeRequest,
+    ) -> impl Answer<Opened<pb::DeleteRangeResponse>> {
+        self.delete_range(call, request).map_ok(Opened::Whole)
+    }
     /// Announces the first keys of ranges that are about to run, so that their cache misses can overlap.
     /// The calls are not admitted yet. It must not wait, and changes no result.
     fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
@@ -123,15 +141,38 @@ pub enum RangeAnswer<L> {
     Long(L),
 }
 
-/// A Range response whose key-values are read in pieces.
-pub trait LongRange: Send {
+/// The response to another call that can have many key-values.
+pub enum Opened<T> {
+    /// A complete response.
+    Whole(T),
+    /// The header of a long one, and all of its bytes.
+    Long(Option<pb::ResponseHeader>, Box<dyn Pieces>),
+}
+
+/// Encoded fields of a response, which are read while they are sent.
+pub trait Pieces: Send {
+    /// The length of all pieces.
+    fn len_bytes(&self) -> u64;
+    /// Reads the next piece: at most about `bytes_max`, or a single larger key-value. Empty after the last.
+    /// Must not be called again after an error.
+    fn next(&mut self, bytes_max: usize) -> NextPiece<'_>;
+    /// The memory that it holds, without the pieces that it has returned.
+    fn held_bytes(&self) -> usize;
+    /// Takes back so many bytes at the end of the last piece, to begin the next one with them, and frees what
+    /// was read ahead. Returns false if it cannot read them again.
+    fn take_back(&mut self, unsent_bytes: usize) -> bool {
+        let _ = unsent_bytes;
+        false
+    }
+}
+
+/// The future of [`Pieces::next`].
+pub type NextPiece<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Status>> + Send + 'a>>;
+
+/// A Range response whose pieces are its key-values.
+pub trait LongRange: Pieces {
     /// The response without its key-values.
     fn without_kvs(&self) -> &pb::RangeResponse;
-    /// The size of all key-values, encoded as fields of the response.
-    fn kvs_bytes(&self) -> u64;
-    /// Reads the next key-values, encoded as fields of the response: at most `bytes_max`, or a
-    /// single larger one. Empty after the last. Must not be called again after an error.
-    fn next(&mut self, bytes_max: usize) -> impl Answer<Bytes>;
 }
 
 /// The responses of a `RangeStream` call, which are created one by one.
@@ -170,7 +211,7 @@ pub trait WatchStream: Send + 'static {
         budget_bytes: usize,
         out: &mut Vec<Bytes>,
     ) -> Result<Pulled, ApiError>;
-    /// Does the same, but may leave events apart that several responses share.
+    /// Does the same, but may leave events apart that several responses share, and long responses unread.
     ///
     /// # Errors
     /// As [`WatchStream::pull`].
@@ -185,7 +226,15 @@ pub trait WatchStream: Send + 'static {
         out.extend(whole.into_iter().map(Parted::from));
         pulled
     }
-    /// Does the same after [`Pulled::Cold`], waiting for the disk. More responses may follow.
+    /// The responses that follow those of a pull which has returned [`Pulled::Long`].
+    fn take_long(&mut self) -> Vec<Box<dyn Pieces>> {
+        Vec::new()
+    }
+    /// Sets whether memory is short, so that responses should be small or long.
+    fn set_frugal(&mut self, is_frugal: bool) {
+        let _ = is_frugal;
+    }
+    /// Pulls after [`Pulled::Cold`], waiting for the disk. More responses may follow.
     fn pull_waiting(
         self,
         budget_bytes: usize,
@@ -203,6 +252,8 @@ pub enum Pulled {
     Part,
     /// A response that must be read from disk.
     Cold,
+    /// Responses that must be taken with [`WatchStream::take_long`].
+    Long,
 }
 
 /// The future of a response.

@@ -4,6 +4,9 @@
 //! checks of etcd in their order: learner, API version, leader. The services for locks, elections
 //! and health are implemented in this crate for any backend. The backend implements all others.
 
+#[path = "budget.rs"]
+pub(crate) mod budget;
+
 use crate::activity::Activity;
 use crate::audit::Audit;
 use crate::leader::{LeaderLoss, LeaderLosses};
@@ -13,8 +16,8 @@ use crate::record::Observers;
 use crate::slow::{Described, SlowLog};
 use crate::trace::Sampler;
 use crate::{
-    Answer, Backend, Call, Fallback, Kind, Messages, Method, Origin, RangeAnswer, Record, Rpc,
-    ServerStream, Status, Tracer, Unary,
+    Answer, Backend, Budget, Call, Fallback, Kind, Messages, Method, Origin, RangeAnswer, Record,
+    Rpc, ServerStream, Status, Tracer, Unary,
 };
 use futures_util::future::Either;
 use prost::Message as _;
@@ -45,6 +48,7 @@ pub struct Front<B>(Arc<Inner<B>>);
 #[derive(Debug)]
 struct Inner<B> {
     backend: B,
+    budget: Budget,
     metrics: CallMetrics,
     activity: Activity,
     leader_losses: LeaderLosses,
@@ -66,6 +70,7 @@ impl<B: Backend> Front<B> {
     pub fn new(backend: B, options: Options) -> Front<B> {
         Front(Arc::new(Inner {
             backend,
+            budget: Budget::default(),
             metrics: CallMetrics::new(options.extensive_metrics),
             activity: Activity::default(),
             leader_losses: LeaderLosses::default(),
@@ -79,6 +84,12 @@ impl<B: Backend> Front<B> {
     #[inline]
     pub fn backend(&self) -> &B {
         &self.0.backend
+    }
+
+    /// The account of the memory that responses hold.
+    #[inline]
+    pub fn budget(&self) -> &Budget {
+        &self.0.budget
     }
 
     /// The metrics of calls.

@@ -228,3 +228,5 @@ mod tests {
         }
     }
 }
+pub use crate::backend::{NextPiece, Opened, Pieces};
+pub use crate::front::budget::{Budget, Hold};

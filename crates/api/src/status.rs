@@ -29,6 +29,14 @@ impl Status {
         code: Code::DeadlineExceeded,
         text: Cow::Borrowed("context deadline exceeded"),
     };
+    /// The response was dropped to make space for others.
+    pub const UNREAD: Status = Status {
+        code: Code::Unavailable,
+        text: Cow::Borrowed(
+            "the response was dropped: the client did not read it, and the server is short of memory; \
+             a write may have been applied",
+        ),
+    };
 
     /// Creates a status.
     pub fn new(code: Code, text: impl Into<Cow<'static, str>>) -> Status {

@@ -3,12 +3,13 @@
 //! A response that must be read from disk is read in a separate future, which owns the stream until
 //! the disk has responded.
 
-use crate::{Pulled, WatchStream};
+use crate::{Pieces, Pulled, WatchStream};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use tenet_base::limits::RANGE_PIECE_BYTES;
 use tenet_proto::etcdserverpb::WatchRequest;
 use tenet_proto::{ApiError, Parted};
 
@@ -16,6 +17,8 @@ use tenet_proto::{ApiError, Parted};
 pub struct PolledWatches<S> {
     state: State<S>,
     pulled: Vec<Parted>,
+    /// The responses after those that were pulled last.
+    long: Vec<Box<dyn Pieces>>,
 }
 
 type Reading<S> = Pin<Box<dyn Future<Output = Result<(S, Vec<Bytes>), ApiError>> + Send>>;
@@ -33,6 +36,7 @@ impl<S: WatchStream> PolledWatches<S> {
         PolledWatches {
             state: State::Ready(stream),
             pulled: Vec::new(),
+            long: Vec::new(),
         }
     }
 
@@ -70,7 +74,25 @@ impl<S: WatchStream> PolledWatches<S> {
         let mut parted = VecDeque::new();
         let more = self.pull_parted(cx, budget_bytes, &mut parted);
         out.extend(parted.into_iter().map(Bytes::from));
+        if !self.long.is_empty()
+            && let State::Ready(stream) = std::mem::replace(&mut self.state, State::Failed)
+        {
+            self.state = State::Reading(Box::pin(read_whole(stream, self.take_long())));
+        }
         more
+    }
+
+    /// See [`WatchStream::set_frugal`].
+    pub fn set_frugal(&mut self, is_frugal: bool) {
+        if let State::Ready(stream) = &mut self.state {
+            stream.set_frugal(is_frugal);
+        }
+    }
+
+    /// The long responses that follow those of the last [`PolledWatches::pull_parted`]. They must be taken
+    /// before the next.
+    pub fn take_long(&mut self) -> Vec<Box<dyn Pieces>> {
+        std::mem::take(&mut self.long)
     }
 
     /// Like [`PolledWatches::pull`], but may leave events apart that several responses share.
@@ -88,9 +110,12 @@ impl<S: WatchStream> PolledWatches<S> {
                 State::Ready(mut stream) => {
                     let pulled = stream.pull_parted(cx.waker(), budget_bytes, &mut self.pulled)?;
                     out.extend(self.pulled.drain(..));
+                    if pulled == Pulled::Long {
+                        self.long = stream.take_long();
+                    }
                     if pulled != Pulled::Cold {
                         self.state = State::Ready(stream);
-                        return Ok(pulled == Pulled::Part);
+                        return Ok(pulled != Pulled::All);
                     }
                     let reading = stream.pull_waiting(budget_bytes);
                     self.state = State::Reading(Box::pin(reading));
@@ -109,4 +134,18 @@ impl<S: WatchStream> PolledWatches<S> {
             }
         }
     }
+}
+
+async fn read_whole<S>(stream: S, long: Vec<Box<dyn Pieces>>) -> Result<(S, Vec<Bytes>), ApiError> {
+    let mut responses = Vec::new();
+    for mut pieces in long {
+        let mut response = Vec::new();
+        while (response.len() as u64) < pieces.len_bytes() {
+            let piece = pieces.next(RANGE_PIECE_BYTES).await;
+            let known = |status: crate::Status| ApiError::from_text(&status.text);
+            response.extend(piece.map_err(|status| known(status).unwrap_or(ApiError::Stopped))?);
+        }
+        responses.push(response.into());
+    }
+    Ok((stream, responses))
 }

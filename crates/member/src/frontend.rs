@@ -25,8 +25,8 @@ use tenet_proto::nested::decode_entry;
 use tenet_proto::prost::Message as _;
 use tenet_state::{
     Access, Auth, Authorized, Checks, Member, Quota, ReadFailure, Requester, Response, StateViews,
-    check_delete_range, check_put, check_txn, lease_grant_cost, put_cost, read_hash_kv,
-    read_needed, read_range, read_range_cached, read_txn, read_txn_cached, txn_cost,
+    check_delete_range, check_put, check_txn, lease_grant_cost, open_txn, put_cost, read_hash_kv,
+    read_needed, read_range, read_range_cached, txn_cost,
 };
 use tenet_store::{ReadError, ReadMode};
 
@@ -370,36 +370,23 @@ impl Frontend {
         Ok(response)
     }
 
-    /// Runs a validated read-only transaction on the newest published view.
+    /// Runs a validated read-only transaction on the newest published view, which is returned for the
+    /// placeholders of a long response. `None` if `mode` does not allow the wait.
     ///
     /// # Errors
     /// A compacted or future revision.
-    pub fn read_txn(
+    pub fn open_txn(
         &self,
         request: &TxnRequest,
         who: &AuthInfo,
-    ) -> Result<TxnResponse, ReadFailure> {
+        mode: ReadMode,
+    ) -> Result<Option<(TxnResponse, Arc<View>)>, ReadFailure> {
         let view = self.readable_txn(request, who)?;
-        let mut response = self.check_damage(read_txn(&view, request))?;
-        self.complete_header(&mut response.header);
-        Ok(response)
-    }
-
-    /// Like [`Frontend::read_txn`], but returns `None` if it would have to wait for the medium.
-    ///
-    /// # Errors
-    /// As [`Frontend::read_txn`].
-    pub fn read_txn_cached(
-        &self,
-        request: &TxnRequest,
-        who: &AuthInfo,
-    ) -> Result<Option<TxnResponse>, ReadFailure> {
-        let view = self.readable_txn(request, who)?;
-        let mut response = self.check_damage(read_txn_cached(&view, request))?;
+        let mut response = self.check_damage(open_txn(&view, request, mode))?;
         if let Some(response) = &mut response {
             self.complete_header(&mut response.header);
         }
-        Ok(response)
+        Ok(response.map(|response| (response, view)))
     }
 
     /// The newest published keys, if the user may read this key or range in the same state.

@@ -88,4 +88,6 @@ pub use tokens::{IssuedToken, Tokens};
 pub use unread::UnreadValues;
 pub use v2_store::members_of;
 pub use waiter::{Completions, Outcome, Waiter};
-pub use watch::{Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession};
+pub use watch::{
+    LongEvents, LongResponses, Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession,
+};

@@ -17,6 +17,12 @@ pub struct UnreadValues {
 }
 
 impl UnreadValues {
+    /// The view that has them.
+    #[must_use]
+    pub fn view(&self) -> &Arc<View> {
+        &self.view
+    }
+
     /// Replaces the placeholders in one of these responses. Returns false if some are left, since `mode`
     /// does not allow waiting for them.
     ///

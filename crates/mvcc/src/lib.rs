@@ -41,7 +41,7 @@ pub use index_file::IndexWriter;
 pub use interest::{Interest, InterestIndex};
 pub use long::{LongRange, Measured, Opened, SortedRange};
 pub use mvcc::Mvcc;
-pub use placeholder::are_placeholders;
+pub use placeholder::{are_placeholders, defer, deferred};
 pub use request::{KeyMeta, KvHash, MvccError, RangeResult, Size};
 pub use stream::{RangeChunk, RangeEnd, RangeStream};
 pub use txn::WriteTxn;

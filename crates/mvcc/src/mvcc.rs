@@ -28,6 +28,8 @@ pub struct Mvcc {
     /// The first failed read that only a response needs, since the last call of
     /// [`Mvcc::take_response_error`].
     pub(crate) response_error: OnceCell<ReadError>,
+    /// See [`WriteTxn::count_listed`].
+    pub(crate) listed_keys: u64,
     pub(crate) revision: i64,
     /// -1 if never.
     pub(crate) compacted: i64,
@@ -76,6 +78,7 @@ impl Mvcc {
             store,
             read_error: OnceCell::new(),
             response_error: OnceCell::new(),
+            listed_keys: 0,
             revision,
             compacted,
             hashes: CompactionHashes::default(),
@@ -178,7 +181,7 @@ impl Mvcc {
         );
         self.applied = applied;
         self.term = term;
-        self.unpublished = false;
+        (self.unpublished, self.listed_keys) = (false, 0);
         self.show();
     }
 

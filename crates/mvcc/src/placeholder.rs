@@ -3,14 +3,20 @@
 //! A placeholder has the numbers of its key-value, so it sorts like that. It has no key, which every real
 //! one has, and its field for the lease holds the sub-revision of its record.
 //!
+//! A range with many keys is *deferred*: one placeholder stands for all of it, and has the encoded request as
+//! its value. So the memory of a response does not grow with its keys, and the writer does not visit them.
+//!
 //! Invariant: a list has only placeholders, or none.
 
 use crate::index::Entry;
 use crate::range::from_index;
 use crate::{MvccError, View};
 use bytes::Bytes;
+use std::sync::Arc;
 use tenet_base::limits::RANGE_PIECE_KEYS;
+use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
+use tenet_proto::prost::Message as _;
 use tenet_store::{CachedView, ReadError, ReadMode, Rev};
 
 pub(crate) fn placeholder(entry: &Entry) -> KeyValue {
@@ -20,6 +26,34 @@ pub(crate) fn placeholder(entry: &Entry) -> KeyValue {
     }
 }
 
+/// The record that a placeholder stands for.
+pub(crate) fn rev_of(placeholder: &KeyValue) -> Rev {
+    Rev::new(placeholder.mod_revision, placeholder.lease as u32)
+}
+
+/// The list that stands for the whole result of a request at a positive `revision`.
+#[must_use]
+pub fn defer(request: &RangeRequest, revision: i64) -> Vec<KeyValue> {
+    let request = RangeRequest {
+        revision,
+        ..request.clone()
+    };
+    vec![KeyValue {
+        mod_revision: revision,
+        value: request.encode_to_vec().into(),
+        ..KeyValue::default()
+    }]
+}
+
+/// The request that a list stands for, if it was made by [`defer`].
+#[must_use]
+pub fn deferred(kvs: &[KeyValue]) -> Option<RangeRequest> {
+    let kv = kvs
+        .first()
+        .filter(|kv| kv.key.is_empty() && !kv.value.is_empty())?;
+    RangeRequest::decode(kv.value.clone()).ok()
+}
+
 /// Whether the key-values of one operation are yet to be read by [`View::read_placeholders`].
 #[must_use]
 pub fn are_placeholders(kvs: &[KeyValue]) -> bool {
@@ -27,7 +61,28 @@ pub fn are_placeholders(kvs: &[KeyValue]) -> bool {
 }
 
 impl View {
-    /// Replaces the placeholders of one operation by their key-values, if it has any.
+    /// This view, able to read the deferred ranges from `revision` on. A compaction drops nothing before it
+    /// is published, so that holds for the first view that is published after they were deferred.
+    #[must_use]
+    pub fn reaching_back_to(self: &Arc<View>, revision: i64) -> Arc<View> {
+        match self.compacted <= revision {
+            true => Arc::clone(self),
+            false => Arc::new(View {
+                compacted: revision,
+                ..View::clone(self)
+            }),
+        }
+    }
+
+    /// The bytes of the records that the placeholders of one operation stand for.
+    #[must_use]
+    pub fn placeholder_bytes(&self, kvs: &[KeyValue]) -> usize {
+        let infos = kvs.iter().filter_map(|kv| self.store.info(rev_of(kv)));
+        infos.map(|info| info.len).sum()
+    }
+
+    /// Replaces the placeholders of one operation by their key-values, if it has any. It must not be
+    /// [deferred].
     ///
     /// # Errors
     /// If a record cannot be read. With [`ReadMode::Cached`] also one that [is cold](MvccError::is_cold),
@@ -43,8 +98,7 @@ impl View {
         if mode == ReadMode::Cached && kvs.len() > RANGE_PIECE_KEYS {
             return Err(ReadError::Cold.into());
         }
-        let rev = |kv: &KeyValue| Rev::new(kv.mod_revision, kv.lease as u32);
-        let revs = &mut Vec::from_iter(kvs.iter().map(rev));
+        let revs = &mut Vec::from_iter(kvs.iter().map(rev_of));
         let read = &mut Vec::with_capacity(kvs.len());
         match mode {
             ReadMode::Blocking => self.reader(&self.store).read_all(revs, read)?,

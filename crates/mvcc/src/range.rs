@@ -4,7 +4,7 @@
 //! key-values in the result are read.
 
 use crate::index::{Entry, KeyRange, Tree};
-use crate::long::{LongRange, Opened};
+use crate::long::{LongRange, Opened, successor};
 use crate::placeholder::placeholder;
 use crate::plan::{self, Order, Plan};
 use crate::record;
@@ -76,7 +76,11 @@ impl<R: Records> Reader<'_, R> {
     /// Like [`Reader::range`], but only up to about `RANGE_WHOLE_BYTES`.
     pub(crate) fn open(&self, req: &RangeRequest) -> Result<Opened, MvccError> {
         if req.count_only || req.range_end.is_empty() {
-            return self.range(req).map(Opened::Whole);
+            let result = self.range(req)?;
+            return match &result.kvs[..] {
+                [kv] if kv.value.len() > RANGE_WHOLE_BYTES => self.long_value(req, &result.kvs),
+                _ => Ok(Opened::Whole(result)),
+            };
         }
         let at = plan::revision_of(req, self.revision, self.compacted)?;
         let range = KeyRange::new(&req.key, &req.range_end);
@@ -99,6 +103,14 @@ impl<R: Records> Reader<'_, R> {
         } else {
             Opened::Sorted
         })
+    }
+
+    /// The result for one key whose long value is already read.
+    #[cold]
+    fn long_value(&self, req: &RangeRequest, read: &[KeyValue]) -> Result<Opened, MvccError> {
+        let plan = Plan::new(req, plan::revision_of(req, self.revision, self.compacted)?);
+        let range = LongRange::in_order(&req.key, &successor(&req.key), &plan, read, true);
+        Ok(Opened::Long(Box::new(range)))
     }
 
     fn counted(&self, range: KeyRange<'_>, at: i64) -> RangeResult {
@@ -216,7 +228,7 @@ impl<R: Records> Reader<'_, R> {
         Ok(plan.finish(kvs, false, live.is_some().into()))
     }
 
-    /// Reads keys in order until there are no more, the limit is reached, or they exceed
+    /// Reads keys in order until there are no more, the limit is reached, or they would exceed
     /// `bytes_max`. A sort target without a sort order sorts the keys that were read, including the
     /// extra one that decides `more`.
     fn gather(
@@ -236,6 +248,16 @@ impl<R: Records> Reader<'_, R> {
             if kvs.len() + revs.len() == read_max {
                 return ControlFlow::Break(Ok(End::Limit));
             }
+            if let Some(bytes_max) = bytes_max {
+                bytes += KV_EXTRA_BYTES;
+                bytes += match plan.from_index {
+                    true => key.len(),
+                    false => self.records.len(entry.rev()).unwrap_or(0),
+                };
+                if bytes > bytes_max {
+                    return ControlFlow::Break(Ok(End::Bytes));
+                }
+            }
             if plan.from_index {
                 kvs.push(from_index(Bytes::copy_from_slice(key), entry));
             } else if self.leaves_placeholders {
@@ -248,16 +270,6 @@ impl<R: Records> Reader<'_, R> {
                 && let Err(error) = self.read_all(&mut revs, &mut kvs)
             {
                 return ControlFlow::Break(Err(error));
-            }
-            if let Some(bytes_max) = bytes_max {
-                bytes += KV_EXTRA_BYTES;
-                bytes += match plan.from_index {
-                    true => key.len(),
-                    false => self.records.len(entry.rev()).unwrap_or(0),
-                };
-                if bytes > bytes_max {
-                    return ControlFlow::Break(Ok(End::Bytes));
-                }
             }
             ControlFlow::Continue(())
         });

@@ -107,11 +107,6 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// The most keys that [`Selection::run`] holds at a time.
-pub(crate) fn held_keys_max(plan: &Plan) -> usize {
-    Lowest::<()>::new(plan).len_max()
-}
-
 /// The items of the lowest ranks. Among equal ones the earlier wins.
 struct Lowest<T> {
     items: Vec<(i64, T)>,

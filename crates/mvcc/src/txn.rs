@@ -196,6 +196,23 @@ impl<'a> WriteTxn<'a> {
         reader.range(req)
     }
 
+    /// The number of live keys in the range of a request whose revision was checked, own writes included.
+    #[must_use]
+    pub fn count(&self, req: &RangeRequest) -> u64 {
+        let at = match req.revision {
+            ..=0 => self.revision().0,
+            at => at,
+        };
+        let range = KeyRange::new(&req.key, &req.range_end);
+        self.mvcc.tree.count(range, at)
+    }
+
+    /// Counts keys that a response lists. Returns the sum since the last publication.
+    pub fn count_listed(&mut self, keys: u64) -> u64 {
+        self.mvcc.listed_keys += keys;
+        self.mvcc.listed_keys
+    }
+
     /// Runs a range that sees own writes.
     ///
     /// # Errors

@@ -204,6 +204,12 @@ impl View {
         self.dropped
     }
 
+    /// The bytes of files and buffers that would be freed if this view gave way to a `newer` one.
+    #[must_use]
+    pub fn bytes_missing_in(&self, newer: &View) -> u64 {
+        self.store.bytes_missing_in(&newer.store)
+    }
+
     /// How much space the store takes.
     #[must_use]
     pub fn size(&self) -> Size {

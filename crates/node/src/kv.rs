@@ -4,7 +4,6 @@
 
 use crate::LocalMember;
 use crate::member::is_long;
-use crate::task::own_task;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use std::future::Future;
 use std::pin::{Pin, pin};
@@ -39,13 +38,7 @@ impl KvService for LocalMember {
 
     fn txn(&self, call: &Call, request: pb::TxnRequest) -> impl Answer<pb::TxnResponse> {
         let who = self.user_of(call);
-        async move {
-            if has_long_range(&request) {
-                let (node, who) = (self.node.clone(), who.into_owned());
-                return Ok(own_task(async move { node.txn(request, &who).await }).await?);
-            }
-            Ok(timed(call, pin!(self.node.txn(request, &who))).await?)
-        }
+        async move { Ok(timed(call, pin!(self.node.txn(request, &who))).await?) }
     }
 
     fn compact(
@@ -67,7 +60,7 @@ pub(crate) fn timed<F: Future>(call: &Call, write: Pin<&mut F>) -> impl Future<O
     })
 }
 
-fn has_long_range(request: &pb::TxnRequest) -> bool {
+pub(crate) fn has_long_range(request: &pb::TxnRequest) -> bool {
     let mut ops = request.success.iter().chain(&request.failure);
     ops.any(|op| match &op.request {
         Some(Request::RequestRange(range)) => is_long(range),
@@ -79,7 +72,7 @@ fn has_long_range(request: &pb::TxnRequest) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tenet_api::{Front, KvDeleteRange, KvPut, KvTxn};
+    use tenet_api::{Backend as _, Front, KvPut};
 
     fn future_bytes<R, F>(_: fn(&'static Front<LocalMember>, &'static Call, R) -> F) -> usize {
         size_of::<F>()
@@ -90,8 +83,8 @@ mod tests {
         // Every call of a connection takes the memory of the largest.
         let sizes = [
             future_bytes(Front::run::<KvPut>),
-            future_bytes(Front::run::<KvDeleteRange>),
-            future_bytes(Front::run::<KvTxn>),
+            future_bytes(|front, call, request| front.backend().open_delete_range(call, request)),
+            future_bytes(|front, call, request| front.backend().open_txn(call, request)),
             future_bytes(Front::open_range),
         ];
         assert!(sizes.iter().all(|bytes| *bytes <= 576), "{sizes:?}");

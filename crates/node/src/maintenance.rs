@@ -9,7 +9,7 @@ use tenet_base::limits::SNAPSHOT_TURN_BYTES;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
 use tenet_proto::{ApiError, Code};
-use tenet_runtime::SnapshotStream;
+use tenet_runtime::{AuthInfo, Node, SnapshotStream};
 
 impl MaintenanceService for LocalMember {
     /// Every user may list alarms; the root role is needed to change them.
@@ -48,10 +48,14 @@ impl MaintenanceService for LocalMember {
 
     async fn snapshot(
         &self,
-        _: &Call,
+        call: &Call,
         _: pb::SnapshotRequest,
     ) -> Result<impl Messages<pb::SnapshotResponse> + 'static, Status> {
-        Ok(Snapshot(self.node.snapshot().await?))
+        Ok(Snapshot {
+            who: self.login_of(call),
+            pieces: Some(self.node.snapshot().await?),
+            node: self.node.clone(),
+        })
     }
 
     /// As in etcd, the response has no header.
@@ -77,14 +81,22 @@ impl MaintenanceService for LocalMember {
     }
 }
 
-/// The pieces of a snapshot, as messages for a client.
-struct Snapshot(SnapshotStream);
+/// The pieces of a snapshot, as messages for a client that still has the root role.
+struct Snapshot {
+    /// `None` once the role is lost.
+    pieces: Option<SnapshotStream>,
+    node: Node,
+    who: AuthInfo,
+}
 
 impl Messages<pb::SnapshotResponse> for Snapshot {
     const TURN_BYTES: usize = SNAPSHOT_TURN_BYTES;
 
     async fn next(&mut self) -> Option<Result<pb::SnapshotResponse, Status>> {
-        let piece = self.0.next().await?;
+        let piece = self.pieces.as_mut()?.next().await?;
+        if let Err(error) = self.node.check_root(&self.who) {
+            return self.pieces.take().map(|_| Err(error.into()));
+        }
         Some(piece.map_err(|reason| {
             tracing::error!(reason, "failed to create a snapshot for a client");
             Status::new(Code::Internal, reason)

@@ -1,28 +1,35 @@
 //! The backend that runs calls on this member.
 
 use crate::auth::Authenticator;
-use crate::kv::timed;
+use crate::kv::{has_long_range, timed};
 use crate::task::own_task;
 use crate::{Peers, metrics};
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
+use futures_util::future::Either;
 use parking_lot::Mutex;
+use std::future::ready;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_api::metrics::Page;
 use tenet_api::policy::Rights;
 use tenet_api::{
-    Answer, Backend, Call, Fallback, LeaseService, LongRange, Pulled, RangeAnswer, RangeChunks,
-    Status, WatchStream,
+    Answer, Backend, Call, Fallback, LeaseService, LongRange, NextPiece, Opened, Pieces, Pulled,
+    RangeAnswer, RangeChunks, Status, WatchStream,
 };
 use tenet_base::ids::MemberId;
 use tenet_browse::Timeline;
-use tenet_member::AuthInfo;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
-use tenet_proto::{ApiError, Parted, Versions};
-use tenet_runtime::{DirectorySize, Node};
+use tenet_proto::{ApiError, Code, Parted, Versions};
+use tenet_runtime::{
+    DirectorySize, LongMessage, LongRangeResponse, Node, OpenError, OpenedResponse, UnreadResponse,
+};
+use tokio::sync::Semaphore;
+
+/// Lists of all leases, or of the keys of one, that are made at once. Further ones wait.
+const LISTINGS_MAX: usize = 16;
 
 /// The backend. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -31,6 +38,8 @@ pub struct LocalMember {
     pub(crate) auth: Arc<Authenticator>,
     pub(crate) peers: Option<Arc<Peers>>,
     pub(crate) timeline: Arc<Mutex<Timeline>>,
+    /// Turns for lists of leases and of their keys, which are held until the list has reached its call.
+    listings: Arc<Semaphore>,
 }
 
 impl LocalMember {
@@ -42,6 +51,7 @@ impl LocalMember {
             auth,
             peers: None,
             timeline: Arc::default(),
+            listings: Arc::new(Semaphore::new(LISTINGS_MAX)),
         }
     }
 
@@ -82,18 +92,23 @@ impl LeaseService for LocalMember {
         request: pb::LeaseTimeToLiveRequest,
     ) -> Result<pb::LeaseTimeToLiveResponse, Status> {
         self.check_rights(call, Rights::User).await?;
+        let _turn = match request.keys {
+            true => self.listings.acquire().await.ok(),
+            false => None,
+        };
         let who = self.user_of(call);
         Ok(self.node.lease_time_to_live(request, &who).await?)
     }
 
     /// Runs in a separate task, since sorting all leases may take long.
-    fn lease_leases(
+    async fn lease_leases(
         &self,
         call: &Call,
         _: pb::LeaseLeasesRequest,
-    ) -> impl Answer<pb::LeaseLeasesResponse> {
+    ) -> Result<pb::LeaseLeasesResponse, Status> {
+        let _turn = self.listings.acquire().await;
         let (node, who) = (self.node.clone(), self.user_of(call).into_owned());
-        own_task(async move { node.lease_leases(&who).await }).map_err(Status::from)
+        Ok(own_task(async move { node.lease_leases(&who).await }).await?)
     }
 }
 
@@ -126,8 +141,37 @@ impl Backend for LocalMember {
             };
             Ok(match opened {
                 tenet_runtime::OpenedRange::Whole(response) => RangeAnswer::Whole(response),
-                tenet_runtime::OpenedRange::Long(range) => RangeAnswer::Long(RemainingRange(range)),
+                tenet_runtime::OpenedRange::Long(range) => RangeAnswer::Long((*range).into()),
             })
+        }
+    }
+
+    fn open_txn(
+        &self,
+        call: &Call,
+        request: pb::TxnRequest,
+    ) -> impl Answer<Opened<pb::TxnResponse>> {
+        let who = self.user_of(call);
+        async move {
+            let opened = if has_long_range(&request) {
+                let (node, who) = (self.node.clone(), who.into_owned());
+                own_task(async move { node.open_txn(request, &who).await }).await?
+            } else {
+                timed(call, pin!(self.node.open_txn(request, &who))).await?
+            };
+            self.open(opened).await
+        }
+    }
+
+    fn open_delete_range(
+        &self,
+        call: &Call,
+        request: pb::DeleteRangeRequest,
+    ) -> impl Answer<Opened<pb::DeleteRangeResponse>> {
+        let who = self.user_of(call);
+        async move {
+            let opened = timed(call, pin!(self.node.open_delete_range(request, &who))).await?;
+            self.open(opened).await
         }
     }
 
@@ -136,7 +180,7 @@ impl Backend for LocalMember {
     }
 
     async fn range_stream(&self, call: &Call, request: pb::RangeRequest) -> Result<Chunks, Status> {
-        let who = self.user_of(call);
+        let who = self.reader_of(call);
         Ok(Chunks(self.node.range_stream(request, &who).await?))
     }
 
@@ -153,6 +197,7 @@ impl Backend for LocalMember {
         call: &Call,
         requests: Vec<pb::LeaseKeepAliveRequest>,
     ) -> Result<Vec<pb::LeaseKeepAliveResponse>, Status> {
+        self.check_signed_login(call)?;
         let who = self.user_of(call);
         Ok(self.node.lease_keep_alive_all(requests, &who).await?)
     }
@@ -166,10 +211,7 @@ impl Backend for LocalMember {
     }
 
     fn user_name(&self, call: &Call) -> Option<Arc<str>> {
-        match self.user_of(call).into_owned() {
-            AuthInfo::User(name) | AuthInfo::UserAt(name, _) => Some(name),
-            AuthInfo::None | AuthInfo::Invalid | AuthInfo::Member => None,
-        }
+        self.user_of(call).name().cloned()
     }
 
     async fn directory_sizes(&self, depth: usize, max: usize) -> Result<Vec<Directory>, Status> {
@@ -221,21 +263,72 @@ impl Backend for LocalMember {
     }
 }
 
-/// The rest of a long Range response.
+impl LocalMember {
+    #[inline]
+    fn open<T: Send + 'static>(&self, opened: OpenedResponse<T>) -> impl Answer<Opened<T>> {
+        match opened {
+            OpenedResponse::Whole(response) => Either::Left(ready(Ok(Opened::Whole(response)))),
+            OpenedResponse::Long(unread) => Either::Right(Box::pin(self.open_long(*unread))),
+        }
+    }
+
+    /// Measures in a separate task, since that visits all keys.
+    async fn open_long<T: Send + 'static>(
+        &self,
+        unread: UnreadResponse<T>,
+    ) -> Result<Opened<T>, Status> {
+        let node = self.node.clone();
+        match own_task(async move { node.open_long(unread).await }).await {
+            Ok((header, message)) => Ok(Opened::Long(header, Remaining::boxed(message))),
+            Err(OpenError::Api(error)) => Err(error.into()),
+            Err(error @ OpenError::GivenUp) => {
+                Err(Status::new(Code::ResourceExhausted, error.to_string()))
+            }
+        }
+    }
+}
+
+/// The rest of a long response. `T` is what else is known of it.
 #[derive(Debug)]
-pub struct RemainingRange(Box<tenet_runtime::LongRangeResponse>);
+pub struct Remaining<T>(Box<(LongMessage, T)>);
+
+/// The rest of a long Range response.
+pub type RemainingRange = Remaining<pb::RangeResponse>;
+
+impl Remaining<()> {
+    fn boxed(message: LongMessage) -> Box<dyn Pieces> {
+        Box::new(Remaining(Box::new((message, ()))))
+    }
+}
+
+impl From<LongRangeResponse> for RemainingRange {
+    fn from(range: LongRangeResponse) -> RemainingRange {
+        Remaining(Box::new((range.kvs, range.without_kvs)))
+    }
+}
 
 impl LongRange for RemainingRange {
     fn without_kvs(&self) -> &pb::RangeResponse {
-        self.0.without_kvs()
+        &self.0.1
+    }
+}
+
+impl<T: Send> Pieces for Remaining<T> {
+    fn len_bytes(&self) -> u64 {
+        self.0.0.len_bytes()
     }
 
-    fn kvs_bytes(&self) -> u64 {
-        self.0.kvs_bytes()
+    fn next(&mut self, bytes_max: usize) -> NextPiece<'_> {
+        Box::pin(self.0.0.next(bytes_max).map_err(Status::from))
     }
 
-    fn next(&mut self, bytes_max: usize) -> impl Answer<Bytes> {
-        self.0.next(bytes_max).map_err(Status::from)
+    fn held_bytes(&self) -> usize {
+        self.0.0.held_bytes()
+    }
+
+    fn take_back(&mut self, unsent_bytes: usize) -> bool {
+        self.0.0.take_back(unsent_bytes);
+        true
     }
 }
 
@@ -248,8 +341,7 @@ impl RangeChunks for Chunks {
 
     async fn next(&mut self) -> Option<Result<RemainingRange, Status>> {
         let chunk = self.0.next().await?;
-        let range = chunk.map(|range| RemainingRange(Box::new(range)));
-        Some(range.map_err(Status::from))
+        Some(chunk.map(RemainingRange::from).map_err(Status::from))
     }
 }
 
@@ -268,7 +360,7 @@ impl WatchStream for Watches {
     }
 
     fn request(&mut self, request: pb::WatchRequest) {
-        let who = self.member.user_of(&self.call);
+        let who = self.member.reader_of(&self.call);
         self.member.node.note_watch(&request, &who);
         self.watches.request(request, &who);
     }
@@ -291,6 +383,15 @@ impl WatchStream for Watches {
         pulled(self.watches.pull_parted(waker, budget_bytes, out))
     }
 
+    fn take_long(&mut self) -> Vec<Box<dyn Pieces>> {
+        let long = self.watches.take_long();
+        long.into_iter().map(Remaining::boxed).collect()
+    }
+
+    fn set_frugal(&mut self, is_frugal: bool) {
+        self.watches.set_frugal(is_frugal);
+    }
+
     async fn pull_waiting(self, budget_bytes: usize) -> Result<(Self, Vec<Bytes>), ApiError> {
         let (watches, out, rest) = self.watches.pull_waiting(budget_bytes).await?;
         pulled(rest)?;
@@ -303,6 +404,7 @@ fn pulled(rest: tenet_runtime::Pulled) -> Result<Pulled, ApiError> {
         tenet_runtime::Pulled::All => Ok(Pulled::All),
         tenet_runtime::Pulled::Part => Ok(Pulled::Part),
         tenet_runtime::Pulled::Cold => Ok(Pulled::Cold),
+        tenet_runtime::Pulled::Long => Ok(Pulled::Long),
         tenet_runtime::Pulled::Anonymous => Err(ApiError::AuthEnabled),
         tenet_runtime::Pulled::Unreadable(error) => {
             tracing::error!(%error, "failed to read the history for a watch");

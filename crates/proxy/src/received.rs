@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 use std::iter::Peekable;
-use tenet_api::{LongRange, RangeChunks, Status};
+use tenet_api::{LongRange, NextPiece, Pieces, RangeChunks, Status};
 use tenet_client::RangeStream;
 use tenet_proto::etcdserverpb::RangeResponse;
 use tenet_proto::mvccpb::KeyValue;
@@ -43,12 +43,19 @@ impl LongRange for Received {
     fn without_kvs(&self) -> &RangeResponse {
         &self.without_kvs
     }
+}
 
-    fn kvs_bytes(&self) -> u64 {
+impl Pieces for Received {
+    fn len_bytes(&self) -> u64 {
         self.kvs_bytes
     }
 
-    async fn next(&mut self, bytes_max: usize) -> Result<Bytes, Status> {
+    /// The key-values share the buffer that they were received in.
+    fn held_bytes(&self) -> usize {
+        self.kvs_bytes as usize + self.kvs.len() * size_of::<KeyValue>()
+    }
+
+    fn next(&mut self, bytes_max: usize) -> NextPiece<'_> {
         let (mut kvs, mut len) = (Vec::new(), 0);
         while let Some(kv) = self.kvs.peek() {
             // The tag and the length take at most ten bytes.
@@ -58,7 +65,9 @@ impl LongRange for Received {
             }
             kvs.extend(self.kvs.next());
         }
-        Ok(of_kvs(kvs).encode_to_vec().into())
+        Box::pin(std::future::ready(Ok(Bytes::from(
+            of_kvs(kvs).encode_to_vec(),
+        ))))
     }
 }
 
@@ -104,7 +113,7 @@ mod tests {
             bytes.extend_from_slice(&piece);
         }
         assert_eq!(pieces, 5);
-        assert_eq!(received.kvs_bytes() as usize, bytes.len() - 2);
+        assert_eq!(received.len_bytes() as usize, bytes.len() - 2);
         assert_eq!(RangeResponse::decode(&bytes[..]), Ok(whole));
     }
 }

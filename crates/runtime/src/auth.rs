@@ -45,7 +45,7 @@ impl Node {
     /// Counts and logs a request for which its user has no right.
     #[cold]
     pub(crate) fn denied(&self, who: &AuthInfo, request: &str, key: &[u8], range_end: &[u8]) {
-        let (AuthInfo::User(user) | AuthInfo::UserAt(user, _)) = who else {
+        let Some(user) = who.name() else {
             return;
         };
         self.denied_requests().count(user);
@@ -180,7 +180,7 @@ impl Node {
             auth_enabled: auth.is_enabled(),
             user: requester.user.to_owned(),
             is_root: auth.check_root(requester).is_ok(),
-            permissions: held.flat_map(|role| role.key_permission.clone()).collect(),
+            permissions: held.flat_map(|role| role.iter().cloned()).collect(),
             roles,
             txn_ops_max: limits.txn_ops_max as u64,
             request_bytes_max: limits.request_bytes_max as u64,

@@ -221,7 +221,7 @@ impl Node {
         if self.mailboxes().is_stopping() {
             return Err(ApiError::Stopped);
         }
-        answered.result(self.cold_reads()).await.map(drop)
+        answered.result().await.map(drop)
     }
 
     /// The remaining TTL of a lease, which is negative if its revoke is overdue. A lease that does

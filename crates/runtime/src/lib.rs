@@ -52,7 +52,10 @@ pub use peers::{
     ForwardError, InstallSnapshotError, OutgoingSnapshot, PeerTransport, ResponseFuture,
     ttl_or_zero,
 };
-pub use reads::{LongRangeResponse, OpenedRange, RangeStream, Watches};
+pub use reads::{
+    LongMessage, LongRangeResponse, OpenError, OpenedRange, OpenedResponse, RangeStream,
+    UnreadResponse, Watches,
+};
 pub use restore::{Restore, RestoreError, RestoreTarget};
 pub use snapshot::SnapshotStream;
 pub use steps::{Steps, with_steps};

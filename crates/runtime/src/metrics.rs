@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tenet_base::counters::{Counter, Gauge, Histogram, doubling};
 use tenet_member::{AppliedOperations, OPERATIONS_COUNT};
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::TxnResponse;
 use thread_local::ThreadLocal;
 
@@ -206,12 +205,12 @@ impl Metrics {
     }
 
     /// Records a transaction that only reads.
-    pub(crate) fn read_txn(&self, result: &Result<TxnResponse, ApiError>, begin: Instant) {
-        let ranges = result.as_ref().map_or(1, |done| done.responses.len());
+    pub(crate) fn read_txn(&self, result: Option<&TxnResponse>, begin: Instant) {
+        let ranges = result.map_or(1, |done| done.responses.len());
         let own = self.reads.get_or_default();
         own.ranges.add(ranges as u64);
         own.txns.add(u64::from(ranges > 1));
-        own.durations.record(result.is_ok(), begin.elapsed());
+        own.durations.record(result.is_some(), begin.elapsed());
     }
 
     /// Records the durations of the requests that one call of the applier has applied.
@@ -267,14 +266,14 @@ mod tests {
     #[test]
     fn the_reads_of_all_threads_are_added_up() {
         let (metrics, begin) = (Metrics::default(), Instant::now());
-        let two_ranges = Ok(TxnResponse {
+        let two_ranges = Some(TxnResponse {
             responses: vec![Default::default(); 2],
             ..TxnResponse::default()
         });
         let count = || {
             metrics.read(false, begin);
             metrics.read_stream();
-            metrics.read_txn(&two_ranges, begin);
+            metrics.read_txn(two_ranges.as_ref(), begin);
         };
         count();
         std::thread::scope(|scope| drop(scope.spawn(count)));

@@ -11,7 +11,7 @@ use crate::disk::{RealDisk, Roots};
 use crate::from_etcd;
 use crate::metrics::Metrics;
 use crate::options::Options;
-use crate::reads::{ColdReads, ReadBudget, Watches};
+use crate::reads::{ColdReads, KeptViews, Watches};
 use crate::router::run_router;
 use crate::snapshot::SnapshotPermits;
 use crate::store_thread::{StoreThread, run_keeper};
@@ -31,16 +31,12 @@ use tenet_mvcc::{DirectorySize, View};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, CompactionRequest, CompactionResponse,
-    DeleteRangeRequest, DeleteRangeResponse, MemberListRequest, MemberListResponse, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, ResponseHeader, TxnRequest, TxnResponse,
+    MemberListRequest, MemberListResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    ResponseHeader,
 };
-use tenet_proto::nested::first_key;
-use tenet_state::{
-    Authorized, Member, ReadFailure, Response, check_range, check_txn, is_read_only,
-    is_serializable,
-};
+use tenet_state::{Authorized, Member, ReadFailure, Response, check_range};
 use tenet_store::ReadMode;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 /// The etcd release whose surface this is.
 pub const ETCD_VERSION: &str = "3.7.1";
@@ -62,8 +58,8 @@ struct Inner {
     metrics: Arc<Metrics>,
     cold_reads: ColdReads,
     browsing: ColdReads,
-    read_budget: ReadBudget,
-    sorts: Semaphore,
+    kept_views: Arc<KeptViews>,
+    sorts: ColdReads,
     quota_bytes_shown: i64,
     receiver: Receiver,
     roots: Roots,
@@ -181,6 +177,11 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
     spawn("store", Box::new(keep))?;
     let (hub, mailbox) = (watches.clone(), Arc::clone(&mailboxes.router));
     spawn("router", Box::new(move || run_router(&hub, &mailbox)))?;
+    let quota_bytes_shown = match options.quota_bytes {
+        0 => limits::QUOTA_BYTES_DEFAULT,
+        given => given,
+    };
+    let kept_views = KeptViews::new(frontend.views().clone(), quota_bytes_shown);
     Ok(Node(Arc::new(Inner {
         frontend,
         watches,
@@ -192,12 +193,9 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
         metrics,
         cold_reads: ColdReads::new(limits::COLD_READS_MAX),
         browsing: ColdReads::new(limits::BROWSE_STEPS_MAX),
-        read_budget: ReadBudget::new(),
-        sorts: Semaphore::new(limits::RANGE_SORTS_MAX),
-        quota_bytes_shown: match options.quota_bytes {
-            0 => limits::QUOTA_BYTES_DEFAULT,
-            given => given,
-        },
+        kept_views,
+        sorts: ColdReads::new(limits::RANGE_SORTS_MAX),
+        quota_bytes_shown,
         receiver,
         roots,
         preload_bytes: options.preload_bytes,
@@ -297,8 +295,7 @@ impl Node {
     /// Opens a session for one stream of watches.
     #[must_use]
     pub fn watch(&self) -> Watches {
-        let progress = Arc::clone(self.0.frontend.progress());
-        Watches::new(self.0.watches.open(), self.0.cold_reads.clone(), progress)
+        Watches::new(self.0.watches.open(), self.clone())
     }
 
     /// The numbers of watches.
@@ -339,79 +336,10 @@ impl Node {
         request: PutRequest,
         who: &AuthInfo,
     ) -> impl Future<Output = Result<PutResponse, ApiError>> {
-        self.write_and(Write::Put(request), who, |response| match response {
+        self.write_and(Write::Put(request), who, |response, _| match response {
             Response::Put(response) => response,
             other => unexpected(&other),
         })
-    }
-
-    /// Deletes keys.
-    ///
-    /// # Errors
-    /// As etcd's DeleteRange.
-    pub fn delete_range(
-        &self,
-        request: DeleteRangeRequest,
-        who: &AuthInfo,
-    ) -> impl Future<Output = Result<DeleteRangeResponse, ApiError>> {
-        let write = Write::DeleteRange(request);
-        self.write_and(write, who, |response| match response {
-            Response::DeleteRange(response) => response,
-            other => unexpected(&other),
-        })
-    }
-
-    /// Runs a transaction; one that only reads is not proposed.
-    ///
-    /// # Errors
-    /// As etcd's Txn.
-    pub fn txn(
-        &self,
-        request: TxnRequest,
-        who: &AuthInfo,
-    ) -> impl Future<Output = Result<TxnResponse, ApiError>> {
-        let unpack = |response| match response {
-            Response::Txn(response) => response,
-            other => unexpected(&other),
-        };
-        async move {
-            if !is_read_only(&request) {
-                return self.write_and(Write::Txn(request), who, unpack).await;
-            }
-            check_txn(&request, self.0.frontend.limits().txn_ops_max)?;
-            if !is_serializable(&request) {
-                self.read_barrier().await?;
-            }
-            let begin = Instant::now();
-            let result = self.read_txn(request, who).await;
-            self.0.metrics.read_txn(&result, begin);
-            result
-        }
-    }
-
-    /// Runs a read-only transaction: on this task if it reads little, and from memory, else on a
-    /// thread that may block.
-    async fn read_txn(&self, request: TxnRequest, who: &AuthInfo) -> Result<TxnResponse, ApiError> {
-        if let Some(response) = self.read_txn_cached(&request, who)? {
-            return Ok(response);
-        }
-        let (node, who) = (self.clone(), who.clone());
-        let read = move || node.0.frontend.read_txn(&request, &who);
-        let cold = Box::pin(self.0.cold_reads.run(read));
-        cold.await?.map_err(read_error)
-    }
-
-    fn read_txn_cached(
-        &self,
-        request: &TxnRequest,
-        who: &AuthInfo,
-    ) -> Result<Option<TxnResponse>, ApiError> {
-        let cached = self.0.frontend.read_txn_cached(request, who);
-        if let Err(ReadFailure::Refused(ApiError::PermissionDenied)) = &cached {
-            let (key, range_end) = first_key(request);
-            self.denied(who, "txn", key, range_end);
-        }
-        cached.map_err(read_error)
     }
 
     /// Compacts the history. A physical compaction returns only once this member has freed the
@@ -537,7 +465,7 @@ impl Node {
     /// The number of reads that hold a state for long: long responses and snapshots.
     #[must_use]
     pub fn open_reads(&self) -> usize {
-        self.0.read_budget.readers() + self.0.snapshot_permits.taken()
+        self.0.kept_views.count() + self.0.snapshot_permits.taken()
     }
 
     /// The indexes, term and role of the running member.
@@ -615,11 +543,11 @@ impl Node {
         &self.0.cold_reads
     }
 
-    pub(crate) fn read_budget(&self) -> &ReadBudget {
-        &self.0.read_budget
+    pub(crate) fn kept_views(&self) -> &Arc<KeptViews> {
+        &self.0.kept_views
     }
 
-    pub(crate) fn sorts(&self) -> &Semaphore {
+    pub(crate) fn sorts(&self) -> &ColdReads {
         &self.0.sorts
     }
 
@@ -707,7 +635,7 @@ impl Node {
         &self,
         make: impl FnOnce(TaskWaiter) -> Input<TaskWaiter>,
     ) -> Result<Outcome, ApiError> {
-        self.send(make).result(self.cold_reads()).await
+        self.send(make).result().await
     }
 
     /// Sends a request to the consensus thread. If the member stops, its result is [`ApiError::Stopped`].
@@ -725,7 +653,7 @@ impl Node {
     ) -> Result<Outcome, ApiError> {
         let (waiter, answered) = TaskWaiter::new();
         self.0.mailboxes.applier.push(Mail::Message(make(waiter)));
-        answered.result(self.cold_reads()).await
+        answered.result().await
     }
 }
 

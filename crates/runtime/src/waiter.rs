@@ -1,7 +1,7 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
 use crate::hand_over::{hand_over, hand_over_long};
-use crate::reads::ColdReads;
+use crate::reads::{self, ColdReads};
 use crate::steps::{self, Steps};
 use std::sync::Arc;
 use std::time::Instant;
@@ -59,17 +59,31 @@ impl TaskWaiter {
 
 impl Answered {
     /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
-    pub(crate) async fn result(self, cold_reads: &ColdReads) -> Result<Outcome, ApiError> {
+    /// It must not be that of a write with key-values in its response.
+    pub(crate) async fn result(self) -> Result<Outcome, ApiError> {
+        let (result, _, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
+        steps::note(steps);
+        result
+    }
+
+    /// The same for any write. A long response keeps its placeholders, and comes with their view.
+    pub(crate) async fn open(
+        self,
+        cold_reads: &ColdReads,
+    ) -> Result<(Outcome, reads::Unread), ApiError> {
         let (result, unread, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
         steps::note(steps);
-        let read = match (result, unread) {
-            (Ok(Outcome::Applied(response)), Some(unread)) => {
+        let read = match (result?, unread) {
+            (Outcome::Applied(mut response), Some(unread)) => {
+                if !matches!(response, Response::Put(_)) && response.is_long(unread.view()) {
+                    return Ok((Outcome::Applied(response), Some(Arc::clone(unread.view()))));
+                }
                 let read = move |response: &mut Response, mode| unread.read_into(response, mode);
                 Box::pin(cold_reads.read_for(response, read))
             }
-            (result, _) => return result,
+            (outcome, _) => return Ok((outcome, None)),
         };
-        read.await.map(Outcome::Applied)
+        Ok((Outcome::Applied(read.await?), None))
     }
 }
 

@@ -4,6 +4,7 @@
 //! captured by a block, since an `async fn` would store it twice.
 
 use crate::node::Node;
+use crate::reads::Unread;
 use bytes::Bytes;
 use tenet_base::counters::Counter;
 use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};
@@ -32,15 +33,16 @@ impl Node {
     }
 
     pub(crate) async fn write(&self, write: Write, who: &AuthInfo) -> Result<Response, ApiError> {
-        self.write_and(write, who, |response| response).await
+        self.write_and(write, who, |response, _| response).await
     }
 
-    /// Runs a write, and returns what `unpack` makes of its response.
+    /// Runs a write, and returns what `unpack` makes of its response. That of a delete or a
+    /// transaction may be left unread.
     pub(crate) fn write_and<T>(
         &self,
         write: Write,
         who: &AuthInfo,
-        unpack: impl FnOnce(Response) -> T,
+        unpack: impl FnOnce(Response, Unread) -> T,
     ) -> impl Future<Output = Result<T, ApiError>> {
         let name = write.name();
         async move {
@@ -55,10 +57,10 @@ impl Node {
                 Box::pin(self.await_store(&prepared.request)).await;
             }
             let again = match self.propose(prepared).await {
-                Ok(Outcome::Outdated(data)) => Box::pin(self.propose_again(data, who)),
-                outcome => return self.response_of(name, outcome).map(unpack),
+                Ok((Outcome::Outdated(data), _)) => Box::pin(self.propose_again(data, who)),
+                outcome => return self.response_of(name, outcome, unpack),
             };
-            self.response_of(name, again.await).map(unpack)
+            self.response_of(name, again.await, unpack)
         }
     }
 
@@ -72,15 +74,16 @@ impl Node {
     }
 
     #[inline]
-    fn response_of(
+    fn response_of<T>(
         &self,
         name: &str,
-        outcome: Result<Outcome, ApiError>,
-    ) -> Result<Response, ApiError> {
+        outcome: Result<(Outcome, Unread), ApiError>,
+        unpack: impl FnOnce(Response, Unread) -> T,
+    ) -> Result<T, ApiError> {
         match outcome {
-            Ok(Outcome::Applied(mut response)) => {
+            Ok((Outcome::Applied(mut response), unread)) => {
                 self.frontend().complete(&mut response);
-                Ok(response)
+                Ok(unpack(response, unread))
             }
             Ok(other) => unreachable!("unexpected outcome of a write: {other:?}"),
             Err(error) => {
@@ -107,11 +110,14 @@ impl Node {
 
     /// Proposes at once, not at the first poll.
     #[inline]
-    fn propose(&self, prepared: Prepared) -> impl Future<Output = Result<Outcome, ApiError>> {
+    fn propose(
+        &self,
+        prepared: Prepared,
+    ) -> impl Future<Output = Result<(Outcome, Unread), ApiError>> {
         let pending = Pending(&self.metrics().proposals_failed);
         let answered = self.send(|waiter| Input::Propose(Proposal { prepared, waiter }));
         async move {
-            let outcome = answered.result(self.cold_reads()).await;
+            let outcome = answered.open(self.cold_reads()).await;
             // Other errors are results of an applied entry.
             if !matches!(&outcome, Err(error) if error.code() == Code::Unavailable) {
                 std::mem::forget(pending);
@@ -122,14 +128,18 @@ impl Node {
 
     /// Proposes a write again whose entry was rejected, without effect, because the users had
     /// changed since it was proposed.
-    async fn propose_again(&self, data: Bytes, who: &AuthInfo) -> Result<Outcome, ApiError> {
+    async fn propose_again(
+        &self,
+        data: Bytes,
+        who: &AuthInfo,
+    ) -> Result<(Outcome, Unread), ApiError> {
         if !who.outlives_revisions() {
             return Err(ApiError::AuthOldRevision);
         }
         for _ in 0..REVISION_RETRIES_MAX {
             let prepared = self.frontend().prepare_again(data.clone(), who)?;
             match self.propose(prepared).await {
-                Ok(Outcome::Outdated(_)) => {}
+                Ok((Outcome::Outdated(_), _)) => {}
                 outcome => return outcome,
             }
         }

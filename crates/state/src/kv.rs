@@ -2,11 +2,13 @@
 
 use crate::counts::Counts;
 use crate::lease::Leases;
+use crate::placeholders::GIVEN_UP;
 use crate::read::ReadFailure;
 use bytes::Bytes;
 use tenet_base::LeaseId;
-use tenet_mvcc::{Mvcc, MvccError, RangeResult, WriteTxn};
+use tenet_mvcc::{Mvcc, MvccError, RangeResult, WriteTxn, defer};
 use tenet_proto::ApiError;
+use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     ResponseHeader,
@@ -15,6 +17,19 @@ use tenet_proto::mvccpb::KeyValue;
 
 /// Keys of a range that are listed and then deleted. Their copies and leaves stay in the processor's cache.
 const DELETED_TOGETHER: usize = if cfg!(test) { 2 } else { 1_024 };
+
+/// Keys of its ranges that a response lists. Further ranges are deferred.
+const LISTED_KEYS_MAX: u64 = if cfg!(test) { 2 } else { 32 };
+/// Keys of ranges that cannot be deferred, in all responses of one publication. The responses with further ones
+/// are given up.
+const LISTED_TOGETHER_KEYS_MAX: u64 = if cfg!(test) { 10_000 } else { 1_000_000 };
+
+/// Whether other operations of its transaction write to the keys of a range.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Written {
+    pub(crate) earlier: bool,
+    pub(crate) later: bool,
+}
 
 /// What is made of the key-values that only the response needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +46,8 @@ pub(crate) struct Writer<'a> {
     leases: &'a mut Leases,
     /// Whether a client awaits the response. If not, nothing is read that only the response needs.
     awaited: bool,
+    /// Keys that the response may still list; `None` if no range is deferred.
+    listed_keys_left: Option<u64>,
     counts: Counts,
 }
 
@@ -49,6 +66,7 @@ impl<'a> Writer<'a> {
                 .with_placeholders(returned == Returned::Placeholders),
             leases,
             awaited: returned != Returned::Nothing,
+            listed_keys_left: (returned == Returned::Placeholders).then_some(LISTED_KEYS_MAX),
             counts: Counts::default(),
         };
         let result = work(&mut writer);
@@ -122,10 +140,19 @@ impl<'a> Writer<'a> {
 
     /// Deletes a key or a range of keys, in ascending order.
     pub(crate) fn delete_range(&mut self, request: &DeleteRangeRequest) -> DeleteRangeResponse {
+        self.delete_range_among(request, Written::default)
+    }
+
+    /// The same among other operations.
+    pub(crate) fn delete_range_among(
+        &mut self,
+        request: &DeleteRangeRequest,
+        written: impl FnOnce() -> Written,
+    ) -> DeleteRangeResponse {
         self.counts.deletes += 1;
         self.counts.ranges += u64::from(request.prev_kv);
         let prev_kvs = if request.prev_kv && self.awaited {
-            self.previous(request)
+            self.previous(request, written)
         } else {
             Vec::new()
         };
@@ -175,16 +202,74 @@ impl<'a> Writer<'a> {
     }
 
     /// Runs a range that was checked. If no client awaits the response, only its header is made.
-    pub(crate) fn range(&mut self, request: &RangeRequest) -> RangeResponse {
+    pub(crate) fn range(
+        &mut self,
+        request: &RangeRequest,
+        written: impl FnOnce() -> Written,
+    ) -> RangeResponse {
         if !self.awaited {
             return range_response(self.txn.revision().get(), RangeResult::default());
         }
         self.counts.ranges += 1;
-        let result = self.txn.range_for_response(request);
-        range_response(self.txn.revision().get(), checked(result, request))
+        range_response(self.txn.revision().get(), self.result_of(request, written))
     }
 
-    fn previous(&self, request: &DeleteRangeRequest) -> Vec<KeyValue> {
+    fn result_of(
+        &mut self,
+        request: &RangeRequest,
+        written: impl FnOnce() -> Written,
+    ) -> RangeResult {
+        match self.deferred_to(request, written) {
+            Some(revision) => RangeResult {
+                kvs: defer(request, revision),
+                ..RangeResult::default()
+            },
+            None => checked(self.txn.range_for_response(request), request),
+        }
+    }
+
+    /// The revision at which a range is read later; `None` if its keys are listed now.
+    fn deferred_to(
+        &mut self,
+        request: &RangeRequest,
+        written: impl FnOnce() -> Written,
+    ) -> Option<i64> {
+        let left = self.listed_keys_left?;
+        // To be sorted by value, all keys are read now, and so they are not listed while that can be avoided.
+        let by_value = request.sort_target() == SortTarget::Value;
+        if request.count_only || (request.range_end.is_empty() && !by_value) {
+            return None;
+        }
+        let keys = match u64::try_from(request.limit) {
+            Ok(limit @ 1..) if !by_value && limit <= left => limit,
+            Ok(limit @ 1..) if !by_value => limit.min(self.txn.count(request)),
+            _ => self.txn.count(request),
+        };
+        if keys <= left && !by_value {
+            self.listed_keys_left = Some(left - keys);
+            return None;
+        }
+        let (now, changed) = (self.txn.revision().get(), self.txn.changed());
+        if request.revision > 0 || !changed {
+            return Some(if request.revision > 0 {
+                request.revision
+            } else {
+                now
+            });
+        }
+        match written() {
+            Written { earlier: false, .. } => Some(now - 1),
+            Written { later: false, .. } => Some(now),
+            // No revision shows the keys as they are now.
+            _ => (self.txn.count_listed(keys) > LISTED_TOGETHER_KEYS_MAX).then_some(GIVEN_UP),
+        }
+    }
+
+    fn previous(
+        &mut self,
+        request: &DeleteRangeRequest,
+        written: impl FnOnce() -> Written,
+    ) -> Vec<KeyValue> {
         if request.range_end.is_empty() {
             return self
                 .txn
@@ -197,7 +282,11 @@ impl<'a> Writer<'a> {
             range_end: request.range_end.clone(),
             ..RangeRequest::default()
         };
-        checked(self.txn.range_for_response(&range), &range).kvs
+        let written = || Written {
+            later: true,
+            ..written()
+        };
+        self.result_of(&range, written).kvs
     }
 }
 

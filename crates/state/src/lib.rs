@@ -26,6 +26,7 @@ mod kv;
 mod later_entries;
 mod lease;
 mod members;
+mod outline;
 mod placeholders;
 mod quota;
 mod read;
@@ -39,7 +40,7 @@ mod version;
 mod views;
 
 pub use applied::{Applied, ConfApplied, Fatal, Response};
-pub use auth::{Access, Auth, Authorized, Checks, ROOT, Requester};
+pub use auth::{Access, Auth, Authorized, Checks, Grants, ROOT, Requester};
 pub use check::{check_delete_range, check_put, check_range, check_range_stream, check_txn};
 pub use counts::Counts;
 pub use durable::{HashJob, RecoverError};
@@ -48,10 +49,12 @@ pub use identity::{added_member_id, bootstrap_member_id, cluster_id};
 pub use import::{Import, ImportError, InitialCluster};
 pub use lease::{Lease, LeaseKeys};
 pub use members::{Member, promotion_json};
+pub use outline::{Outlined, outline};
+pub use placeholders::{GIVEN_UP, List};
 pub use quota::{Quota, lease_grant_cost, put_cost, txn_cost};
 pub use read::{
-    ReadFailure, needs_records, read_hash_kv, read_needed, read_range, read_range_cached, read_txn,
-    read_txn_cached,
+    ReadFailure, needs_records, open_txn, read_hash_kv, read_needed, read_range, read_range_cached,
+    read_txn,
 };
 pub use state::{Config, State};
 pub use txn::{is_read_only, is_serializable};

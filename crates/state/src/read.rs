@@ -1,5 +1,6 @@
 //! Reads from a published view, on the calling thread.
 
+use crate::Response;
 use crate::kv::{header, range_response};
 use crate::txn::{self, Reader as _, ViewReader};
 use tenet_mvcc::{MvccError, View};
@@ -79,21 +80,28 @@ pub fn read_range_cached(
 /// # Panics
 /// If the path that the transaction takes holds anything but ranges.
 pub fn read_txn(view: &View, request: &TxnRequest) -> Result<TxnResponse, ReadFailure> {
-    txn::read(&ViewReader(view, ReadMode::Blocking), request)
+    let mut response = Response::Txn(txn::read(&ViewReader(view, ReadMode::Blocking), request)?);
+    response.read_placeholders(view, ReadMode::Blocking)?;
+    match response {
+        Response::Txn(response) => Ok(response),
+        other => unreachable!("a transaction has become {other:?}"),
+    }
 }
 
-/// Like [`read_txn`], but `None` if it would wait for the disk, or read a long range.
+/// Like [`read_txn`], but ranges that would make the response long are left as placeholders. `None` if
+/// `mode` does not allow it to wait for the disk, or to compare many keys.
 ///
 /// # Errors
 /// As [`read_txn`].
 ///
 /// # Panics
 /// As [`read_txn`].
-pub fn read_txn_cached(
+pub fn open_txn(
     view: &View,
     request: &TxnRequest,
+    mode: ReadMode,
 ) -> Result<Option<TxnResponse>, ReadFailure> {
-    match txn::read(&ViewReader(view, ReadMode::Cached), request) {
+    match txn::read(&ViewReader(view, mode), request) {
         Ok(response) => Ok(Some(response)),
         Err(ReadFailure::Store(error)) if *error == ReadError::Cold => Ok(None),
         Err(error) => Err(error),
@@ -176,10 +184,10 @@ mod tests {
                 ..RangeRequest::default()
             }));
             gets.success.push(RequestOp { request });
-            for txn in [compares, gets] {
-                let expected = is_short.then_some(read_txn(&view, &txn).unwrap());
-                assert_eq!(read_txn_cached(&view, &txn), Ok(expected));
-            }
+            let expected = is_short.then_some(read_txn(&view, &compares).unwrap());
+            assert_eq!(open_txn(&view, &compares, ReadMode::Cached), Ok(expected));
+            let opened = open_txn(&view, &gets, ReadMode::Cached).unwrap().unwrap();
+            assert_eq!(opened == read_txn(&view, &gets).unwrap(), is_short);
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::members::{Member, Members, json};
 use crate::{Config, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::borrow::Borrow;
 use std::sync::Arc;
 use tenet_base::{Index, LeaseId, MemberId, Revision, Term};
 use tenet_proto::etcdserverpb::{AlarmMember, DowngradeInfo};
@@ -155,8 +156,8 @@ impl Tables {
                 let revision = (AUTH_REVISION.to_vec(), be(self.auth.revision()));
                 switch.into_iter().chain([revision]).collect()
             }
-            Bucket::AuthRoles => messages(self.auth.roles()),
-            Bucket::AuthUsers => messages(self.auth.users()),
+            Bucket::AuthRoles => messages::<authpb::Role>(self.auth.roles()),
+            Bucket::AuthUsers => messages::<authpb::User>(self.auth.users()),
             Bucket::Cluster => self.cluster_entries(),
             Bucket::Lease => return self.leases.lease_entries(),
             Bucket::Members => {
@@ -277,9 +278,9 @@ impl Tables {
     }
 }
 
-fn messages<'a, M: Message + 'a>(records: impl Iterator<Item = (&'a str, &'a M)>) -> Entries {
+fn messages<'a, M: Message>(records: impl Iterator<Item = (&'a str, impl Borrow<M>)>) -> Entries {
     records
-        .map(|(name, record)| (name.as_bytes().to_vec(), record.encode_to_vec()))
+        .map(|(name, record)| (name.as_bytes().to_vec(), record.borrow().encode_to_vec()))
         .collect()
 }
 

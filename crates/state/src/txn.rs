@@ -3,23 +3,24 @@
 //! Paths are chosen and checked against the state before the transaction, nested branches included.
 //! So a transaction is rejected as a whole or executed as a whole.
 
-use crate::kv::{Writer, api_error, header, range_response};
+use crate::kv::{Writer, Written, api_error, header, range_response};
 use crate::lease::Leases;
 use crate::read::ReadFailure;
 use bytes::Bytes;
+use std::cell::LazyCell;
 use std::cmp::Ordering;
 use tenet_base::LeaseId;
-use tenet_base::limits::RANGE_STEP_ENTRIES;
-use tenet_mvcc::{MvccError, Opened, RangeResult, View, WriteTxn};
+use tenet_base::limits::{RANGE_STEP_ENTRIES, RANGE_WHOLE_BYTES};
+use tenet_mvcc::{MvccError, Opened, RangeResult, View, WriteTxn, defer};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::etcdserverpb::response_op::Response;
 use tenet_proto::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, ResponseOp, TxnRequest,
-    TxnResponse,
+    Compare, PutRequest, RangeRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse,
 };
 use tenet_proto::mvccpb::KeyValue;
+use tenet_proto::prost::Message as _;
 use tenet_store::{ReadError, ReadMode};
 
 /// Whether a transaction changes nothing on any path: all its operations are ranges. A transaction
@@ -140,6 +141,25 @@ impl Reader for ViewReader<'_> {
 }
 
 impl ViewReader<'_> {
+    /// The result of a range, if it fits into the bytes that are left of a short response.
+    fn short_range(
+        &self,
+        request: &RangeRequest,
+        bytes_left: &mut usize,
+    ) -> Result<Option<RangeResult>, MvccError> {
+        if *bytes_left == 0 && !request.count_only {
+            return Ok(None);
+        }
+        let Opened::Whole(result) = self.0.open_range(request, self.1)? else {
+            *bytes_left = 0;
+            return Ok(None);
+        };
+        let bytes = result.kvs.iter().map(KeyValue::encoded_len).sum();
+        let left = bytes_left.checked_sub(bytes);
+        *bytes_left = left.unwrap_or(0);
+        Ok(left.map(|_| result))
+    }
+
     fn range(&self, request: &RangeRequest) -> Result<RangeResult, MvccError> {
         match self.1 {
             ReadMode::Blocking => self.0.range(request),
@@ -198,6 +218,17 @@ impl<'a> Path<'a> {
     pub(crate) fn compares(&self) -> u64 {
         let nested = self.nested.iter().map(Path::compares);
         self.compares + nested.sum::<u64>()
+    }
+
+    /// Appends its ranges, puts and deletes, in the order of their execution.
+    fn flatten(&self, all: &mut Vec<&'a Request>) {
+        let mut nested = self.nested.iter();
+        for request in self.ops.iter().filter_map(|op| op.request.as_ref()) {
+            match request {
+                Request::RequestTxn(_) => next(&mut nested).flatten(all),
+                request => all.push(request),
+            }
+        }
     }
 
     /// Reads the keys whose value or lease the path keeps.
@@ -322,45 +353,85 @@ impl<R: Reader> Check<'_, R> {
 fn deleted(key: &[u8], earlier: &Earlier<'_>) -> bool {
     let touching = earlier.iter().rev().find_map(|request| match request {
         Request::RequestPut(put) if put.key == key => Some(false),
-        Request::RequestDeleteRange(delete) if covers(delete, key) => Some(true),
+        Request::RequestDeleteRange(delete) if covers((&delete.key, &delete.range_end), key) => {
+            Some(true)
+        }
         _ => None,
     });
     touching.unwrap_or(false)
 }
 
-fn covers(delete: &DeleteRangeRequest, key: &[u8]) -> bool {
-    match &delete.range_end[..] {
-        [] => delete.key == key,
-        [0] => *delete.key <= *key,
-        end => *delete.key <= *key && key < end,
+/// The key and the end of a range, as in a request.
+type Keys<'a> = (&'a [u8], &'a [u8]);
+
+fn covers((first, range_end): Keys<'_>, key: &[u8]) -> bool {
+    match range_end {
+        [] => first == key,
+        [0] => first <= key,
+        end => first <= key && key < end,
     }
+}
+
+/// Whether one of these operations may write to the keys.
+fn write_to(ops: &[&Request], keys: Keys<'_>) -> bool {
+    ops.iter().any(|request| match request {
+        Request::RequestPut(put) => covers(keys, &put.key),
+        Request::RequestDeleteRange(delete) => {
+            covers(keys, &delete.key) || covers((&delete.key, &delete.range_end), keys.0)
+        }
+        Request::RequestRange(_) | Request::RequestTxn(_) => false,
+    })
 }
 
 /// Executes a checked path.
 pub(crate) fn execute(writer: &mut Writer<'_>, path: &Path<'_>) -> TxnResponse {
-    let mut response = execute_nested(writer, path);
+    let all = LazyCell::new(|| {
+        let mut all = Vec::new();
+        path.flatten(&mut all);
+        all
+    });
+    let written = |done: usize, keys: Keys<'_>| Written {
+        earlier: write_to(&all[..done], keys),
+        later: write_to(&all[done..], keys),
+    };
+    let mut response = execute_nested(writer, path, &mut 0, &written);
     response.header = writer.header();
     response
 }
 
 /// Like [`execute`], but with the empty header that etcd gives a nested transaction.
-fn execute_nested(writer: &mut Writer<'_>, path: &Path<'_>) -> TxnResponse {
+/// `done` counts the ranges, puts and deletes, and `written` tells about those around so many.
+fn execute_nested(
+    writer: &mut Writer<'_>,
+    path: &Path<'_>,
+    done: &mut usize,
+    written: &impl Fn(usize, Keys<'_>) -> Written,
+) -> TxnResponse {
     let mut nested = path.nested.iter();
-    let responses = path.ops.iter().map(|op| ResponseOp {
-        response: op.request.as_ref().map(|request| match request {
-            Request::RequestRange(range) => Response::ResponseRange(writer.range(range)),
+    let mut run = |request: &Request| {
+        let before = *done;
+        *done += usize::from(!matches!(request, Request::RequestTxn(_)));
+        match request {
+            Request::RequestRange(range) => {
+                let written = || written(before, (&range.key, &range.range_end));
+                Response::ResponseRange(writer.range(range, written))
+            }
             Request::RequestPut(put) => {
                 Response::ResponsePut(writer.put(put).unwrap_or_else(|error| {
                     panic!("a put failed after the check of its transaction: {error}")
                 }))
             }
             Request::RequestDeleteRange(delete) => {
-                Response::ResponseDeleteRange(writer.delete_range(delete))
+                let written = || written(before, (&delete.key, &delete.range_end));
+                Response::ResponseDeleteRange(writer.delete_range_among(delete, written))
             }
             Request::RequestTxn(_) => {
-                Response::ResponseTxn(execute_nested(writer, next(&mut nested)))
+                Response::ResponseTxn(execute_nested(writer, next(&mut nested), done, written))
             }
-        }),
+        }
+    };
+    let responses = path.ops.iter().map(|op| ResponseOp {
+        response: op.request.as_ref().map(&mut run),
     });
     TxnResponse {
         responses: responses.collect(),
@@ -369,7 +440,7 @@ fn execute_nested(writer: &mut Writer<'_>, path: &Path<'_>) -> TxnResponse {
     }
 }
 
-/// Runs a read-only transaction on a view.
+/// Runs a read-only transaction on a view. Ranges that would make the response long are deferred.
 pub(crate) fn read(
     state: &ViewReader<'_>,
     request: &TxnRequest,
@@ -387,8 +458,22 @@ pub(crate) fn read(
     check.path(&path)?;
     let revision = state.revision();
     let mut responses = Vec::with_capacity(path.ops.len());
+    let mut bytes_left = RANGE_WHOLE_BYTES;
     for range in ranges_of(path.ops) {
-        let result = state.range(range)?;
+        let result = match state.short_range(range, &mut bytes_left)? {
+            Some(result) => result,
+            None => RangeResult {
+                kvs: defer(
+                    range,
+                    if range.revision > 0 {
+                        range.revision
+                    } else {
+                        revision
+                    },
+                ),
+                ..RangeResult::default()
+            },
+        };
         responses.push(ResponseOp {
             response: Some(Response::ResponseRange(range_response(revision, result))),
         });

@@ -227,6 +227,21 @@ impl View {
         Ok(set)
     }
 
+    /// The bytes of files and buffers that this view keeps, and a `newer` one does not have.
+    #[must_use]
+    pub fn bytes_missing_in(&self, newer: &View) -> u64 {
+        let is_kept = |placed: &Placed| {
+            let there = newer
+                .segment_of(placed.first)
+                .and_then(|n| newer.segment(n));
+            there.is_some_and(|there| Arc::ptr_eq(there, &placed.segment))
+        };
+        let all = self.sealed.iter().chain(&*self.tail);
+        all.filter(|placed| !is_kept(placed))
+            .map(|placed| placed.segment.directory().data_bytes() as u64)
+            .sum()
+    }
+
     /// The bytes of all records from `from` on.
     pub(crate) fn data_bytes_from(&self, from: Rev) -> u64 {
         let all = self.sealed.iter().chain(&*self.tail);

@@ -10,9 +10,117 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use std::fmt::NumBuffer;
 use tenet_base::limits::JSON_MESSAGE_DEPTH_MAX;
 
-/// Translates one message, whose fields can come in several parts.
+/// Translates one message, which can come in parts that end anywhere.
 #[derive(Debug)]
 pub struct Writer {
+    outermost: Level,
+    /// The messages in it that have begun, each with the position of its end.
+    open: Vec<(Level, usize)>,
+    /// The bytes that a field of bytes still lacks, if one has begun.
+    missing_bytes: usize,
+    /// The number of translated bytes.
+    position: usize,
+    /// The end of the last part, which cannot be translated by itself.
+    rest: Vec<u8>,
+}
+
+impl Writer {
+    /// Begins a message.
+    #[must_use]
+    pub fn begin(form: &'static Form, is_html: bool, out: &mut Vec<u8>) -> Writer {
+        Writer {
+            outermost: Level::begin(form, is_html, 0, out),
+            open: Vec::new(),
+            missing_bytes: 0,
+            position: 0,
+            rest: Vec::new(),
+        }
+    }
+
+    /// Writes the next part. Fields are in the order of their numbers.
+    ///
+    /// # Errors
+    /// If the bytes are not fields of the message.
+    pub fn fields(&mut self, part: &[u8], out: &mut Vec<u8>) -> Result<(), DecodeError> {
+        let mut joined = std::mem::take(&mut self.rest);
+        let mut part = match joined.is_empty() {
+            true => part,
+            false => {
+                joined.extend_from_slice(part);
+                &joined
+            }
+        };
+        while let taken @ 1.. = self.step(part, out)? {
+            part = &part[taken..];
+            self.position += taken;
+            while let Some((level, _)) = self.open.pop_if(|(_, end)| *end == self.position) {
+                level.end(out);
+            }
+        }
+        self.rest = part.to_vec();
+        Ok(())
+    }
+
+    /// Ends the message.
+    pub fn end(self, out: &mut Vec<u8>) {
+        self.outermost.end(out);
+    }
+
+    /// Translates a field, or as much of it as is there. Returns the number of bytes that this took.
+    fn step(&mut self, part: &[u8], out: &mut Vec<u8>) -> Result<usize, DecodeError> {
+        if self.missing_bytes > 0 {
+            // Base64 has groups of three bytes.
+            let is_whole = part.len() >= self.missing_bytes;
+            let len = if is_whole {
+                self.missing_bytes
+            } else {
+                part.len() / 3 * 3
+            };
+            write_base64(&part[..len], out);
+            out.extend(is_whole.then_some(b'"'));
+            self.missing_bytes -= len;
+            return Ok(len);
+        }
+        let level = self
+            .open
+            .last_mut()
+            .map_or(&mut self.outermost, |(level, _)| level);
+        let mut value = part;
+        // The key, and the number or length, each end with a byte below 128.
+        if part.iter().filter(|byte| **byte < 0x80).nth(1).is_none() {
+            return Ok(0);
+        }
+        let (field, wire_type, number) = level.head(&mut value)?;
+        let head_bytes = part.len() - value.len();
+        let len = if wire_type == WireType::Varint {
+            0
+        } else {
+            number as usize
+        };
+        if len <= value.len() {
+            level.fields(&part[..head_bytes + len], out)?;
+            return Ok(head_bytes + len);
+        }
+        match field.kind {
+            Kind::Message(form) => {
+                level.name(field, out);
+                let inner = level.inner(form, out)?;
+                self.open.push((inner, self.position + head_bytes + len));
+            }
+            Kind::Bytes => {
+                level.name(field, out);
+                out.push(b'"');
+                self.missing_bytes = len;
+            }
+            _ => return Ok(0),
+        }
+        Ok(head_bytes)
+    }
+}
+
+/// A message whose fields are being written.
+#[derive(Debug)]
+struct Level {
     form: &'static Form,
     /// Whether texts are safe inside of HTML. They are in streams, which etcd writes in two steps.
     is_html: bool,
@@ -23,16 +131,10 @@ pub struct Writer {
     depth: usize,
 }
 
-impl Writer {
-    /// Begins a message.
-    #[must_use]
-    pub fn begin(form: &'static Form, is_html: bool, out: &mut Vec<u8>) -> Writer {
-        Writer::nested(form, is_html, 0, out)
-    }
-
-    fn nested(form: &'static Form, is_html: bool, depth: usize, out: &mut Vec<u8>) -> Writer {
+impl Level {
+    fn begin(form: &'static Form, is_html: bool, depth: usize, out: &mut Vec<u8>) -> Level {
         out.push(b'{');
-        Writer {
+        Level {
             form,
             is_html,
             last: None,
@@ -41,32 +143,42 @@ impl Writer {
         }
     }
 
-    /// Writes the next fields. A part ends between two fields, and fields are in the order of their
-    /// numbers.
-    ///
-    /// # Errors
-    /// If the bytes are not fields of the message.
-    pub fn fields(&mut self, mut part: &[u8], out: &mut Vec<u8>) -> Result<(), DecodeError> {
+    /// Begins a message that is the value of a field.
+    fn inner(&self, form: &'static Form, out: &mut Vec<u8>) -> Result<Level, DecodeError> {
+        if self.depth == JSON_MESSAGE_DEPTH_MAX {
+            return Err(damaged());
+        }
+        Ok(Level::begin(form, self.is_html, self.depth + 1, out))
+    }
+
+    /// Reads the key of a field, and its number or length.
+    fn head(&self, part: &mut &[u8]) -> Result<(&'static Field, WireType, u64), DecodeError> {
+        let (number, wire_type) = decode_key(part)?;
+        let value = decode_varint(part)?;
+        let field = self.form.fields.iter().find(|field| field.number == number);
+        Ok((field.ok_or_else(damaged)?, wire_type, value))
+    }
+
+    /// Writes whole fields.
+    fn fields(&mut self, mut part: &[u8], out: &mut Vec<u8>) -> Result<(), DecodeError> {
         while part.has_remaining() {
-            let (number, wire_type) = decode_key(&mut part)?;
+            let (field, wire_type, number) = self.head(&mut part)?;
             let value = match wire_type {
-                WireType::Varint => Value::Number(decode_varint(&mut part)?),
+                WireType::Varint => Value::Number(number),
                 WireType::LengthDelimited => {
-                    let len = decode_varint(&mut part)? as usize;
-                    let (value, rest) = part.split_at_checked(len).ok_or_else(damaged)?;
+                    let (value, rest) =
+                        part.split_at_checked(number as usize).ok_or_else(damaged)?;
                     part = rest;
                     Value::Bytes(value)
                 }
                 _ => return Err(damaged()),
             };
-            let field = self.form.fields.iter().find(|field| field.number == number);
-            self.field(field.ok_or_else(damaged)?, value, out)?;
+            self.field(field, value, out)?;
         }
         Ok(())
     }
 
-    /// Ends the message.
-    pub fn end(self, out: &mut Vec<u8>) {
+    fn end(self, out: &mut Vec<u8>) {
         if self.in_list {
             out.push(b']');
         }
@@ -83,6 +195,12 @@ impl Writer {
         if !has_presence && !matches!(field.kind, Kind::Message(_)) && value.is_default() {
             return Ok(());
         }
+        self.name(field, out);
+        self.value(field.kind, value, out)
+    }
+
+    /// Writes what precedes a value.
+    fn name(&mut self, field: &Field, out: &mut Vec<u8>) {
         if self.in_list && self.last == Some(field.number) {
             out.push(b',');
         } else {
@@ -101,7 +219,6 @@ impl Writer {
             self.last = Some(field.number);
             self.in_list = field.is_list;
         }
-        self.value(field.kind, value, out)
     }
 
     fn value(&self, kind: Kind, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), DecodeError> {
@@ -131,12 +248,13 @@ impl Writer {
                 let text = std::str::from_utf8(value).map_err(|_| damaged())?;
                 write_text(text, self.is_html, out);
             }
-            (Kind::Bytes, Value::Bytes(value)) => write_base64(value, out),
+            (Kind::Bytes, Value::Bytes(value)) => {
+                out.push(b'"');
+                write_base64(value, out);
+                out.push(b'"');
+            }
             (Kind::Message(form), Value::Bytes(value)) => {
-                if self.depth == JSON_MESSAGE_DEPTH_MAX {
-                    return Err(damaged());
-                }
-                let mut writer = Writer::nested(form, self.is_html, self.depth + 1, out);
+                let mut writer = self.inner(form, out)?;
                 writer.fields(value, out)?;
                 writer.end(out);
             }
@@ -172,12 +290,10 @@ fn write_quoted(plain: &str, out: &mut Vec<u8>) {
 }
 
 fn write_base64(value: &[u8], out: &mut Vec<u8>) {
-    out.push(b'"');
     let start = out.len();
     out.resize(start + value.len().div_ceil(3) * 4, 0);
     let written = STANDARD.encode_slice(value, &mut out[start..]);
     debug_assert_eq!(written.ok(), Some(out.len() - start));
-    out.push(b'"');
 }
 
 /// Writes a text in quotes. With `is_html`, characters that have a meaning in HTML are escaped.
@@ -221,14 +337,24 @@ mod tests {
     use tenet_proto::mvccpb::{Event, KeyValue};
 
     fn json(path: &str, message: &impl Message) -> String {
-        let mut out = Vec::new();
-        let form = JsonMethod::at(path).expect(path).response;
-        let mut writer = Writer::begin(form, false, &mut out);
-        writer
-            .fields(&message.encode_to_vec(), &mut out)
-            .expect("fits");
-        writer.end(&mut out);
-        String::from_utf8(out).expect("UTF-8")
+        let (form, bytes) = (
+            JsonMethod::at(path).expect(path).response,
+            message.encode_to_vec(),
+        );
+        let in_parts_of = |len: usize| {
+            let mut out = Vec::new();
+            let mut writer = Writer::begin(form, false, &mut out);
+            for part in bytes.chunks(len) {
+                writer.fields(part, &mut out).expect("fits");
+            }
+            writer.end(&mut out);
+            String::from_utf8(out).expect("UTF-8")
+        };
+        let whole = in_parts_of(usize::MAX);
+        for len in 1..bytes.len() {
+            assert_eq!(in_parts_of(len), whole, "in parts of {len} bytes");
+        }
+        whole
     }
 
     fn header() -> Option<pb::ResponseHeader> {
@@ -308,13 +434,7 @@ mod tests {
     #[test]
     fn bytes_that_do_not_fit_are_errors() {
         let form = JsonMethod::at("/v3/kv/put").expect("a path").response;
-        for bytes in [
-            &b"\x0a"[..],
-            b"\x0a\x05a",
-            b"\x08\x01",
-            b"\x7a\x00",
-            b"\x0d",
-        ] {
+        for bytes in [&b"\x0a\x01\x08"[..], b"\x08\x01", b"\x7a\x00", b"\x0d\x00"] {
             let mut out = Vec::new();
             let mut writer = Writer::begin(form, false, &mut out);
             assert!(writer.fields(bytes, &mut out).is_err(), "{bytes:?}");

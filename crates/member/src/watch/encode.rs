@@ -15,7 +15,7 @@ use tenet_proto::prost::Message as _;
 use tenet_proto::prost::encoding::{encode_varint, encoded_len_varint};
 
 const EVENTS: u8 = (11 << 3) | 2;
-const FRAGMENT: [u8; 2] = [7 << 3, 1];
+pub(super) const FRAGMENT: [u8; 2] = [7 << 3, 1];
 const EVENT_IS_DELETE: [u8; 2] = [1 << 3, 1];
 const EVENT_KV: u8 = (2 << 3) | 2;
 const EVENT_PREV_KV: u8 = (3 << 3) | 2;
@@ -83,6 +83,18 @@ impl Events {
     pub(super) fn clear(&mut self) {
         self.bytes.clear();
         self.ends.clear();
+    }
+
+    /// Removes the events from `revision` on.
+    pub(super) fn truncate(&mut self, revision: i64) {
+        self.ends
+            .truncate(self.ends.partition_point(|end| end.revision < revision));
+        self.bytes
+            .truncate(self.ends.last().map_or(0, |end| end.offset));
+    }
+
+    pub(super) fn into_bytes(self) -> Bytes {
+        self.bytes.into()
     }
 
     /// Makes room for so many more bytes and events.

@@ -1,4 +1,6 @@
 //! The registry of watchers, which routes each published change to the matching ones.
+//!
+//! Lagging watchers are not in the index, so a client that does not read soon costs a change nothing.
 
 use super::inbox::{Inbox, Item, Routed, Tail, WatchRef};
 use super::places::Changes;
@@ -7,7 +9,8 @@ use super::source::{LastSource, Source};
 use super::unrouted::News;
 use crate::slab::Slab;
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::Peekable;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
@@ -16,14 +19,27 @@ use tenet_base::{Revision, Rng as _, limits};
 use tenet_mvcc::{Event, EventHead, Interest, InterestIndex, View};
 use tenet_store::ReadMode;
 
+/// Visits of watchers and of their groups after which one pass of routing is overloaded. Writes may be waiting
+/// for it, so crowds of watchers then read the further changes from the history themselves.
+pub(super) const ROUTED_VISITS_MAX: u64 = 2_000_000;
+/// Watchers of one key that are such a crowd.
+const CROWD_WATCHERS_MIN: usize = 64;
+/// Bytes of changes that a watcher may still miss when it rejoins. They are read under the lock.
+const GAP_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of its key and its range end that a watch may always have,
+const KEY_BYTES_FREE: usize = 512;
+/// and further ones of all watches together.
+const KEY_BYTES_MAX: usize = 64 * 1024 * 1024;
+
 /// The registration of a watch in the hub.
 #[derive(Debug)]
 pub(super) struct Watcher {
     pub(super) watch: WatchRef,
     pub(super) session: u32,
     pub(super) interest: Interest,
-    /// Its position among the watchers with this interest.
-    position: usize,
+    slot: u32,
+    /// Its position among the watchers with this interest, while it is in the index.
+    position: Option<u32>,
     pub(super) filter: Filter,
     /// Whether it gets periodic progress notifications.
     pub(super) notify: bool,
@@ -47,7 +63,8 @@ impl Watcher {
             watch,
             session,
             interest: of.interest.clone(),
-            position: 0,
+            slot: 0,
+            position: None,
             filter: of.filter,
             notify: of.notify,
             min_revision: 0,
@@ -128,6 +145,8 @@ pub(super) struct Session {
     notify_due_ms: u64,
     /// When its inbox may first count as unread. Looking into each at every tick would keep the applier busy.
     unread_due_ms: u64,
+    /// The slots of its watchers that are not current, and of some that are.
+    doubtful: BTreeSet<u32>,
 }
 
 /// The watchers and sessions of a member.
@@ -147,6 +166,12 @@ pub(super) struct Hub {
     touched: Vec<u32>,
     /// The places that were made for the news that are being routed.
     places: u64,
+    /// The watchers and groups that were visited for them.
+    pub(super) visits: u64,
+    /// Watchers that have begun to lag, and are still in the index.
+    fallen: Vec<u32>,
+    /// What counts for [`KEY_BYTES_MAX`].
+    key_bytes: usize,
 }
 
 impl Hub {
@@ -163,6 +188,9 @@ impl Hub {
             rng: SplitMix64::new(seed),
             touched: Vec::new(),
             places: 0,
+            visits: 0,
+            fallen: Vec::new(),
+            key_bytes: 0,
         }
     }
 
@@ -173,6 +201,7 @@ impl Hub {
             notify: 0,
             notify_due_ms: 0,
             unread_due_ms: 0,
+            doubtful: BTreeSet::new(),
         })
     }
 
@@ -205,7 +234,7 @@ impl Hub {
 
     /// Tells the watchers that it concerns. Returns the number of places that this has made for them.
     pub(super) fn announce(&mut self, news: &News, wakes: &mut Vec<Waker>) -> u64 {
-        self.places = 0;
+        (self.places, self.visits) = (0, 0);
         match news {
             News::Changes(view) => self.route(view, wakes),
             News::Jump(revision) => self.jump(*revision, wakes),
@@ -226,6 +255,11 @@ impl Hub {
         self.next_epoch
     }
 
+    /// Whether the keys of another watcher fit.
+    pub(super) fn has_room_for(&self, interest: &Interest) -> bool {
+        self.key_bytes + counted_bytes(interest) <= KEY_BYTES_MAX
+    }
+
     /// Registers a watcher for changes from revision `from` on. It lags if some of them are routed
     /// already. Returns its slot.
     pub(super) fn join(&mut self, mut watcher: Watcher, from: i64, interval_ms: u64) -> u32 {
@@ -240,22 +274,64 @@ impl Hub {
             }
             session.notify += 1;
         }
-        let interest = watcher.interest.clone();
+        self.key_bytes += counted_bytes(&watcher.interest);
+        let (lagging, is_current) = (watcher.lagging, watcher.is_current(self.routed));
         let slot = self.watchers.insert(watcher);
-        self.watchers.get_mut(slot).position = self.index.push(&interest, slot);
+        self.watchers.get_mut(slot).slot = slot;
+        if !is_current {
+            session.doubtful.insert(slot);
+        }
+        if !lagging {
+            self.add_to_index(slot);
+        }
         slot
     }
 
     pub(super) fn leave(&mut self, slot: u32) {
+        self.remove_from_index(slot);
         let watcher = self.watchers.remove(slot);
         self.lagging -= u64::from(watcher.lagging);
-        let position = watcher.position;
-        if let Some(moved) = self.index.swap_remove(&watcher.interest, slot, position) {
-            self.watchers.get_mut(moved).position = position;
-        }
+        self.key_bytes -= counted_bytes(&watcher.interest);
         let session = self.sessions.get_mut(watcher.session);
         session.watches -= 1;
         session.notify -= usize::from(watcher.notify);
+        session.doubtful.remove(&slot);
+    }
+
+    fn add_to_index(&mut self, slot: u32) {
+        let watcher = self.watchers.get_mut(slot);
+        watcher.position = Some(self.index.push(&watcher.interest, slot) as u32);
+    }
+
+    fn remove_from_index(&mut self, slot: u32) {
+        let watcher = self.watchers.get_mut(slot);
+        if let Some(position) = watcher.position.take()
+            && let Some(moved) = self
+                .index
+                .swap_remove(&watcher.interest, slot, position as usize)
+        {
+            self.watchers.get_mut(moved).position = Some(position);
+        }
+    }
+
+    /// Makes a watcher read the history from `revision` on. [`Hub::remove_fallen`] has to follow.
+    fn fall_behind(&mut self, slot: u32, revision: i64, wakes: &mut Vec<Waker>) {
+        let watcher = self.watchers.get_mut(slot);
+        if !std::mem::replace(&mut watcher.lagging, true) {
+            self.fallen.push(slot);
+        }
+        watcher.part = None;
+        let (watch, inbox) = (watcher.watch, &self.sessions.get(watcher.session).inbox);
+        inbox.push(Item::Behind { watch, revision }, self.now_ms, wakes);
+    }
+
+    fn remove_fallen(&mut self) {
+        for slot in std::mem::take(&mut self.fallen) {
+            self.remove_from_index(slot);
+            self.lagging += 1;
+            let session = self.watchers.get(slot).session;
+            self.sessions.get_mut(session).doubtful.insert(slot);
+        }
     }
 
     /// Ends the lag of a watcher that has all events before `cursor`, if it is close enough.
@@ -280,18 +356,24 @@ impl Hub {
         let watcher = self.watchers.get_mut(slot);
         watcher.lagging = false;
         watcher.min_revision = cursor;
+        self.add_to_index(slot);
         self.route_missing(slot, &missing, &Source::new(view, cursor));
+        self.remove_fallen();
         true
     }
 
-    /// The routed changes from revision `from` on; `None` if they cannot be read.
+    /// The routed changes from revision `from` on; `None` if they cannot be read, or are too many.
     fn missing(&self, from: i64, view: &View) -> Option<Vec<Event>> {
-        let routed = self.routed;
+        let (routed, mut bytes) = (self.routed, 0);
         let within = |event: &Event| event.revision.0 <= routed;
+        let mut fitting = |event: Event| {
+            bytes += size_of::<Event>() + event.record.len();
+            (bytes <= GAP_BYTES_MAX).then_some(event)
+        };
         view.events(Revision(from), ReadMode::Blocking)
             .take_while(|event| event.as_ref().map_or(true, within))
-            .collect::<Result<_, _>>()
-            .ok()
+            .map(|event| fitting(event.ok()?))
+            .collect()
     }
 
     /// Routes the missing changes to one watcher.
@@ -313,36 +395,74 @@ impl Hub {
 
     fn route(&mut self, view: &Arc<View>, wakes: &mut Vec<Waker>) {
         if self.watchers.len() > 0 {
-            // Taken out, so that what was found in it can be kept while watchers change.
-            let index = std::mem::take(&mut self.index);
-            self.route_changes(&index, view, wakes);
-            self.index = index;
+            let source = &self.source.advance(view, self.routed + 1);
+            let mut events = view
+                .event_heads(Revision(self.routed + 1))
+                .map(|event| event.expect("the newest changes are in memory"))
+                .peekable();
+            while events.peek().is_some() {
+                // Taken out, so that what was found in it can be kept while watchers change.
+                let index = std::mem::take(&mut self.index);
+                if self.visits > ROUTED_VISITS_MAX {
+                    self.route_overloaded(&index, &mut events, source, wakes);
+                } else {
+                    self.route_changes(&index, &mut events, source, wakes);
+                }
+                self.index = index;
+                self.remove_fallen();
+            }
         }
         self.routed = self.routed.max(view.revision().0);
     }
 
-    fn route_changes(
+    /// Routes the next change, or makes its watchers lag if they are a crowd.
+    fn route_overloaded<'a>(
         &mut self,
         index: &InterestIndex<u32>,
-        view: &Arc<View>,
+        events: &mut Peekable<impl Iterator<Item = EventHead<'a>>>,
+        source: &Arc<Source>,
         wakes: &mut Vec<Waker>,
     ) {
-        let source = &self.source.advance(view, self.routed + 1);
-        let mut events = view
-            .event_heads(Revision(self.routed + 1))
-            .map(|event| event.expect("the newest changes are in memory"))
-            .peekable();
+        let Some((event, is_last)) = next_change(events) else {
+            return;
+        };
+        let mut slots = Vec::new();
+        index.each(event.key, |slot| slots.push(slot));
+        self.visits += slots.len() as u64;
+        for &slot in &slots {
+            if slots.len() < CROWD_WATCHERS_MIN {
+                touch(&mut self.watchers, &mut self.touched, slot, event);
+            } else {
+                let revision = self.watchers.get(slot).min_revision.max(event.revision.0);
+                self.fall_behind(slot, revision, wakes);
+            }
+        }
+        if is_last {
+            self.flush(source, wakes);
+        }
+    }
+
+    /// Routes changes until there are no more, or the pass is overloaded.
+    fn route_changes<'a>(
+        &mut self,
+        index: &InterestIndex<u32>,
+        events: &mut Peekable<impl Iterator<Item = EventHead<'a>>>,
+        source: &Arc<Source>,
+        wakes: &mut Vec<Waker>,
+    ) {
         let mut run: Option<Run<'_>> = None;
         // The watchers of each interest in the change, and in the one before.
         let (mut groups, mut before) = (Vec::new(), Vec::new());
-        while let Some(event) = events.next() {
-            let is_last = events
-                .peek()
-                .is_none_or(|next| next.revision != event.revision);
+        while self.visits <= ROUTED_VISITS_MAX
+            && let Some((event, is_last)) = next_change(events)
+        {
             if event.sub > 0 || !is_last {
                 self.route_run(run.take(), &groups, source, wakes);
                 let (watchers, touched) = (&mut self.watchers, &mut self.touched);
-                index.each(event.key, |slot| touch(watchers, touched, slot, event));
+                index.each(event.key, |slot| {
+                    self.visits += 1;
+                    touch(watchers, touched, slot, event);
+                });
                 if is_last {
                     self.flush(source, wakes);
                 }
@@ -354,6 +474,7 @@ impl Hub {
                 self.watchers.prefetch(slots[0]);
                 groups.push(slots);
             });
+            self.visits += groups.len() as u64;
             let first = |slots: &&[u32]| slots[0];
             let is_same = groups.iter().map(first).eq(before.iter().map(first));
             if !(is_same && run.as_mut().is_some_and(|run| run.extend(event))) {
@@ -386,7 +507,7 @@ impl Hub {
     }
 
     fn jump(&mut self, newest: i64, wakes: &mut Vec<Waker>) {
-        let (routed, now_ms) = (self.routed, self.now_ms);
+        let routed = self.routed;
         if newest <= routed {
             return;
         }
@@ -394,17 +515,15 @@ impl Hub {
             self.routed = newest;
             return;
         }
-        for watcher in self.watchers.iter_mut() {
-            if watcher.lagging || watcher.min_revision > newest {
-                continue;
-            }
-            watcher.lagging = true;
-            self.lagging += 1;
-            let watch = watcher.watch;
-            let revision = watcher.min_revision.max(routed + 1);
-            let inbox = &self.sessions.get(watcher.session).inbox;
-            inbox.push(Item::Behind { watch, revision }, now_ms, wakes);
+        let missing = self
+            .watchers
+            .iter()
+            .filter(|it| !it.lagging && it.min_revision <= newest);
+        let missing = missing.map(|watcher| (watcher.slot, watcher.min_revision.max(routed + 1)));
+        for (slot, revision) in Vec::from_iter(missing) {
+            self.fall_behind(slot, revision, wakes);
         }
+        self.remove_fallen();
         self.routed = newest;
     }
 
@@ -425,6 +544,7 @@ impl Hub {
         part_of: impl Fn(&mut Watcher) -> Option<Part>,
     ) {
         self.places += slots.len() as u64;
+        self.visits += slots.len() as u64;
         for group in slots.chunks(limits::WATCH_ROUTED_PER_LOCK_MAX) {
             group.iter().for_each(|slot| self.watchers.prefetch(*slot));
             let mut locked: Option<(u32, _, _)> = None;
@@ -449,7 +569,7 @@ impl Hub {
                 watcher.quiet = false;
                 if !inbox.push_changes(routed, *watches, self.now_ms, wakes) {
                     watcher.lagging = true;
-                    self.lagging += 1;
+                    self.fallen.push(slot);
                 }
             }
         }
@@ -474,7 +594,7 @@ impl Hub {
 
     /// Replaces the items of unread inboxes by one cursor per watcher.
     fn set_back(&mut self, items: Vec<Item>, wakes: &mut Vec<Waker>) {
-        let mut behind: BTreeMap<u64, (WatchRef, i64)> = BTreeMap::new();
+        let mut behind = BTreeMap::new();
         for item in items {
             let (watch, revision) = match item {
                 Item::Changes { watch, places, .. } => (watch, places.revisions().0),
@@ -482,38 +602,31 @@ impl Hub {
                 // Progress items are dropped: the events before them are not sent yet.
                 _ => continue,
             };
-            behind.entry(watch.epoch).or_insert((watch, revision));
+            behind.entry(watch.epoch).or_insert(revision);
         }
-        let now_ms = self.now_ms;
-        for watcher in self.watchers.iter_mut() {
-            if let Some((watch, revision)) = behind.remove(&watcher.watch.epoch) {
-                self.lagging += u64::from(!watcher.lagging);
-                watcher.lagging = true;
-                let inbox = &self.sessions.get(watcher.session).inbox;
-                inbox.push(Item::Behind { watch, revision }, now_ms, wakes);
-            }
+        let cursor = |watcher: &Watcher| Some((watcher.slot, *behind.get(&watcher.watch.epoch)?));
+        for (slot, revision) in Vec::from_iter(self.watchers.iter().filter_map(cursor)) {
+            self.fall_behind(slot, revision, wakes);
         }
+        self.remove_fallen();
     }
 
-    /// Queues a progress response after everything that was routed to the session, if all its
-    /// watchers are up to date.
-    pub(super) fn progress_of_all(&self, slots: impl Iterator<Item = u32>) {
-        let routed = self.routed;
-        let mut session = None;
-        for slot in slots {
-            let watcher = self.watchers.get(slot);
-            if !watcher.is_current(routed) && !planted(Incident::ProgressAhead) {
-                return;
-            }
-            session = Some(watcher.session);
+    /// Queues a progress response after everything that was routed to a session, if it has watchers and all
+    /// are up to date. Each is looked at once after it has joined or lagged, however often this is called.
+    pub(super) fn progress_of_all(&mut self, number: u32) {
+        let (revision, session) = (self.routed, self.sessions.get_mut(number));
+        while let Some(slot) = session.doubtful.first()
+            && self.watchers.get(*slot).is_current(revision)
+        {
+            session.doubtful.pop_first();
         }
-        if let Some(session) = session {
-            let inbox = &self.sessions.get(session).inbox;
+        if session.watches > 0 && (session.doubtful.is_empty() || planted(Incident::ProgressAhead))
+        {
             let progress = Item::Progress {
                 watch: None,
-                revision: routed,
+                revision,
             };
-            inbox.push(progress, self.now_ms, &mut Vec::new());
+            session.inbox.push(progress, self.now_ms, &mut Vec::new());
         }
     }
 
@@ -564,6 +677,28 @@ impl<'a> Run<'a> {
         }
         fits
     }
+}
+
+/// The next change, and whether it is the last of its revision.
+#[inline]
+fn next_change<'a>(
+    events: &mut Peekable<impl Iterator<Item = EventHead<'a>>>,
+) -> Option<(EventHead<'a>, bool)> {
+    let event = events.next()?;
+    let next = events.peek();
+    Some((
+        event,
+        next.is_none_or(|next| next.revision != event.revision),
+    ))
+}
+
+/// The bytes of an interest that count for [`KEY_BYTES_MAX`].
+fn counted_bytes(interest: &Interest) -> usize {
+    let bytes = match interest {
+        Interest::Key(key) => key.len(),
+        Interest::Range(start, end) => start.len() + end.as_ref().map_or(0, Bytes::len),
+    };
+    bytes.saturating_sub(KEY_BYTES_FREE)
 }
 
 /// Adds an event of the revision that is being routed to the part that a watcher wants.

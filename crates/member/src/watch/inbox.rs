@@ -9,6 +9,7 @@ use super::places::{Changes, Places};
 use super::source::Source;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
+use std::mem::replace;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::limits;
@@ -92,6 +93,12 @@ pub(super) struct Contents {
     pub(super) changes: usize,
     /// Their revisions. Kept, since the metrics read it under a lock that the applier needs.
     revisions: u64,
+    /// Number of `items` that are responses to progress requests.
+    progress: usize,
+    /// Whether `items` has [`Item::RightsChanged`], and [`Item::NotifyDue`]. One of each is enough, since they act
+    /// on the state at the time when they are taken.
+    has_rights_changed: bool,
+    has_notify_due: bool,
     /// When `items` was last empty, or an item was last taken.
     pub(super) moved_ms: u64,
     /// Called for the next item.
@@ -103,6 +110,19 @@ impl Contents {
     fn count(&mut self, item: &Item) {
         self.changes += usize::from(matches!(item, Item::Changes { .. }));
         self.revisions += item.revisions();
+    }
+
+    /// Notes that an item without changes is queued, or taken. Returns whether it is one of a kind that is
+    /// queued only once, and was.
+    fn note(&mut self, item: &Item, is_queued: bool) -> bool {
+        match item {
+            Item::RightsChanged => return replace(&mut self.has_rights_changed, is_queued),
+            Item::NotifyDue => return replace(&mut self.has_notify_due, is_queued),
+            Item::Progress { watch: None, .. } if is_queued => self.progress += 1,
+            Item::Progress { watch: None, .. } => self.progress -= 1,
+            Item::Progress { .. } | Item::Changes { .. } | Item::Behind { .. } => {}
+        }
+        false
     }
 
     /// The position of the next item.
@@ -198,7 +218,10 @@ impl Inbox {
     /// Adds an item without changes. The waker for it is added to `wakes`, to be called once no lock
     /// is held.
     pub(super) fn push(&self, item: Item, now_ms: u64, wakes: &mut Vec<Waker>) {
-        self.0.lock().push_sealing(item, now_ms, wakes);
+        let mut contents = self.0.lock();
+        if !contents.note(&item, true) {
+            contents.push_sealing(item, now_ms, wakes);
+        }
     }
 
     /// Locks it for the changes of several watches.
@@ -211,6 +234,7 @@ impl Inbox {
         let mut contents = self.0.lock();
         let item = contents.items.pop_front()?;
         contents.start += 1;
+        contents.note(&item, false);
         contents.changes -= usize::from(matches!(item, Item::Changes { .. }));
         contents.revisions -= item.revisions();
         contents.moved_ms = now_ms;
@@ -236,6 +260,11 @@ impl Inbox {
         }
     }
 
+    /// Number of queued responses to progress requests.
+    pub(super) fn progress(&self) -> usize {
+        self.0.lock().progress
+    }
+
     /// Number of queued revisions.
     pub(super) fn waiting(&self) -> u64 {
         self.0.lock().revisions
@@ -253,7 +282,8 @@ impl Inbox {
             (contents.changes, contents.revisions) = (0, 0);
             contents.start = contents.end();
             let items = std::mem::take(&mut contents.items);
-            if items.iter().any(|item| matches!(item, Item::RightsChanged)) {
+            (contents.progress, contents.has_notify_due) = (0, false);
+            if contents.has_rights_changed {
                 contents.items.push_back(Item::RightsChanged);
             }
             taken.extend(items);

@@ -1,41 +1,44 @@
 //! Reads the history for a lagging watch.
 
 use super::encode::Events;
-use super::fill::fill;
+use super::fill::{Filled, fill};
 use super::hub::WatchSpec;
 use super::steps::{Step, Steps};
 use std::sync::Arc;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Revision, limits};
 use tenet_mvcc::{Event, View};
-use tenet_store::{ReadError, ReadMode};
+use tenet_store::{ReadError, ReadMode, Rev};
 
 /// The result of one step.
 #[derive(Debug)]
 pub(super) enum CatchUp {
     /// It has the next events, and may begin before the cursor.
     Step(Arc<Step>),
+    /// The next wanted change begins a revision that is too long to hold.
+    Long(Rev),
     /// The cursor is below this compact revision.
     Compacted(i64),
 }
 
 /// The events that a watch wants from revision `cursor` on: up to the newest revision, or as many as
-/// fit into one response or one step. They are read only if none of the kept `steps` has them.
+/// fit into one step or a response of about `bytes_max`. They are read only if none of the kept `steps` has them.
 ///
 /// # Errors
 /// If a value is damaged, or has to be waited for and `mode` does not allow it.
 pub(super) fn read(
     spec: &WatchSpec,
-    cursor: i64,
-    view: &View,
-    mode: ReadMode,
+    (cursor, bytes_max): (i64, usize),
+    (view, mode): (&View, ReadMode),
     steps: &Steps,
 ) -> Result<CatchUp, ReadError> {
     let compacted = view.compact_revision().map_or(-1, |at| at.0);
     if cursor < compacted {
         return Ok(CatchUp::Compacted(compacted));
     }
-    if let Some(step) = steps.find(spec, cursor, view) {
+    if let Some(step) = steps.find(spec, cursor, view)
+        && step.events.bytes() <= 2 * bytes_max
+    {
         return Ok(CatchUp::Step(step));
     }
     let from = Revision(cursor);
@@ -47,15 +50,25 @@ pub(super) fn read(
     let found = match view.history(&spec.interest, from, budget) {
         Some(history) => take(
             view.events_of(&history, mode),
-            spec,
+            (spec, bytes_max),
             (view, mode),
             &mut events,
         )?,
-        None => take(view.events(from, mode), spec, (view, mode), &mut events)?,
+        None => take(
+            view.events(from, mode),
+            (spec, bytes_max),
+            (view, mode),
+            &mut events,
+        )?,
+    };
+    let last = match found {
+        Filled::All => newest,
+        Filled::Until(last) => last,
+        Filled::Long(first) => return Ok(CatchUp::Long(first)),
     };
     let step = Arc::new(Step {
         spec: spec.clone(),
-        revisions: cursor..found.unwrap_or(newest + 1),
+        revisions: cursor..last + 1,
         compact_revision: view.compact_revision(),
         events: Arc::new(events),
     });
@@ -63,17 +76,20 @@ pub(super) fn read(
     Ok(CatchUp::Step(step))
 }
 
-/// Takes the wanted events until a limit is reached. Returns the first revision after that.
+/// Takes the wanted events until a limit is reached.
 fn take(
     mut found: impl Iterator<Item = Result<Event, ReadError>>,
-    spec: &WatchSpec,
+    (spec, bytes_max): (&WatchSpec, usize),
     (view, mode): (&View, ReadMode),
     out: &mut Events,
-) -> Result<Option<i64>, ReadError> {
+) -> Result<Filled, ReadError> {
     let mut walk = Walk::default();
     let wanted = std::iter::from_fn(|| walk.next_wanted(&mut found, spec, view).transpose());
-    let cut_after = fill(wanted, spec.prev_kv, (view, mode), out)?;
-    Ok(cut_after.map(|last| last + 1).or(walk.stopped_at))
+    let filled = fill(wanted, (spec.prev_kv, bytes_max), (view, mode), out)?;
+    Ok(match (filled, walk.stopped_at) {
+        (Filled::All, Some(next)) => Filled::Until(next - 1),
+        _ => filled,
+    })
 }
 
 /// How far a step has come in the history.

@@ -10,6 +10,8 @@
 //! Such a watcher is *lagging*: it reads the history in revision order until it has caught up. So
 //! the cost of a client that does not read does not grow with the number of changes that it misses.
 //!
+//! A revision whose events are too long to hold is measured, and read while it is sent ([`LongResponses`]).
+//!
 //! Guarantees, as in etcd: the events of a watch arrive in revision order, each once, without gaps;
 //! those of one revision arrive together, or in fragments of one response. A progress response
 //! means that all events up to its revision were sent. A watch whose next events were compacted is
@@ -24,6 +26,7 @@ mod fill;
 mod hub;
 mod inbox;
 mod lag;
+mod long;
 mod places;
 mod session;
 mod shared;
@@ -33,5 +36,6 @@ mod steps;
 mod tests;
 mod unrouted;
 
+pub use long::{LongEvents, LongResponses};
 pub use session::{Pulled, WatchSession};
 pub use shared::{WatchCounts, WatchHub, WatchOptions};

@@ -1,10 +1,11 @@
 //! One watch stream of a client: handles its requests and encodes its responses.
 
 use super::encode::{self, Events, Suffix};
-use super::fill::fill;
+use super::fill::{Filled, fill};
 use super::hub::{Filter, Hub, WatchSpec, Watcher};
 use super::inbox::{Inbox, Item, WatchRef};
 use super::lag::{self, CatchUp};
+use super::long::LongResponses;
 use super::places::{Changes, Places};
 use super::shared::Shared;
 use super::source::Source;
@@ -18,16 +19,18 @@ use std::sync::atomic::Ordering;
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::limits;
-use tenet_mvcc::Interest;
+use tenet_mvcc::{Interest, View};
 use tenet_proto::etcdserverpb::watch_create_request::FilterType;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use tenet_proto::{ApiError, Parted};
 use tenet_state::{Access, Auth, Authorized};
-use tenet_store::{ReadError, ReadMode};
+use tenet_store::{ReadError, ReadMode, Rev};
 
 /// The watch id of responses that belong to no watch.
 const NO_WATCH: i64 = -1;
+/// What [`limits::WATCH_RESPONSE_BYTES`] is for a session that has to save memory.
+const FRUGAL_RESPONSE_BYTES: usize = 16 * 1024;
 
 /// The result of [`WatchSession::pull`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +41,8 @@ pub enum Pulled {
     Part,
     /// The next event has to be read from the medium, which the caller did not allow.
     Cold,
+    /// The next responses have to be taken with [`WatchSession::take_long`].
+    Long,
     /// The history cannot be read: the stream must be closed.
     Unreadable(Box<ReadError>),
     /// Authentication was enabled, and the client has sent no user: the stream must be closed, so
@@ -92,17 +97,16 @@ struct Memo {
 }
 
 impl Memo {
-    /// The events at `places`, and the last revision that they cover.
+    /// The events at `places`, up to about `bytes_max`.
     fn read(
         &mut self,
         places: &Places,
-        spec: &WatchSpec,
+        (spec, bytes_max): (&WatchSpec, usize),
         (source, mode): (&Source, ReadMode),
-    ) -> Result<(&Arc<Events>, i64), ReadError> {
-        let (_, last) = places.revisions();
+    ) -> Result<(&Arc<Events>, Filled), ReadError> {
         let events = self.events.get_or_insert_default();
         if matches!(&self.of, Some((of, prev_kv)) if of == places && *prev_kv == spec.prev_kv) {
-            return Ok((events, last));
+            return Ok((events, Filled::All));
         }
         self.of = None;
         // A response that is not sent yet may refer to them.
@@ -115,11 +119,11 @@ impl Memo {
         let all = bounds.flat_map(|[first, last]| view.events_between(first, last, mode));
         let wanted =
             all.filter(|read| are_all_wanted || read.iter().all(|event| spec.wants(event)));
-        let sent = fill(wanted, spec.prev_kv, (&view, mode), own)?.unwrap_or(last);
-        if sent == last && are_all_wanted {
+        let filled = fill(wanted, (spec.prev_kv, bytes_max), (&view, mode), own)?;
+        if filled == Filled::All && are_all_wanted {
             self.of = Some((places.clone(), spec.prev_kv));
         }
-        Ok((events, sent))
+        Ok((events, filled))
     }
 }
 
@@ -138,6 +142,12 @@ pub struct WatchSession {
     /// An item of the inbox whose events have to be read from the medium.
     held: Option<Item>,
     memo: Memo,
+    /// The next responses. No others are made until they are taken.
+    long: Option<Box<LongResponses>>,
+    /// The size at which a response with events ends.
+    response_bytes: usize,
+    /// Whether the inbox may have responses to progress requests.
+    has_asked_progress: bool,
     /// See [`Pulled::Anonymous`].
     is_anonymous: bool,
 }
@@ -156,6 +166,9 @@ impl WatchSession {
             lags: VecDeque::new(),
             held: None,
             memo: Memo::default(),
+            long: None,
+            response_bytes: limits::WATCH_RESPONSE_BYTES,
+            has_asked_progress: false,
             is_anonymous: false,
         }
     }
@@ -176,7 +189,25 @@ impl WatchSession {
     /// the responses that are queued for a client that does not read.
     #[must_use]
     pub fn takes_requests(&self) -> bool {
-        self.answers.len() < limits::WATCH_RESPONSES_WAITING_MAX
+        let progress = if self.has_asked_progress {
+            self.inbox.progress()
+        } else {
+            0
+        };
+        self.answers.len() + progress < limits::WATCH_RESPONSES_WAITING_MAX
+    }
+
+    /// Sets whether memory is short. Responses are small then, unless they are [long](Pulled::Long).
+    pub fn set_frugal(&mut self, is_frugal: bool) {
+        self.response_bytes = match is_frugal {
+            true => FRUGAL_RESPONSE_BYTES,
+            false => limits::WATCH_RESPONSE_BYTES,
+        };
+    }
+
+    /// The responses that follow those of a pull which has returned [`Pulled::Long`].
+    pub fn take_long(&mut self) -> Option<LongResponses> {
+        self.long.take().map(|long| *long)
     }
 
     /// Handles a request of the client. Its responses come with the next [`WatchSession::pull`].
@@ -188,8 +219,8 @@ impl WatchSession {
             Some(RequestUnion::ProgressRequest(_)) => {
                 // The response has to cover the writes that the client knows of.
                 self.shared.route_waiting();
-                let slots = self.watches.values().filter_map(|watch| watch.slot);
-                self.shared.hub.lock().progress_of_all(slots);
+                self.shared.hub.lock().progress_of_all(self.number);
+                self.has_asked_progress = true;
             }
             None => {}
         }
@@ -207,10 +238,19 @@ impl WatchSession {
         let mut parted = Vec::new();
         let pulled = self.pull_parted(waker, budget_bytes, mode, &mut parted);
         out.extend(parted.into_iter().map(Bytes::from));
-        pulled
+        match self.long.as_ref().map(|long| long.read(mode)) {
+            None => pulled,
+            Some(Err(error)) => Pulled::of(error),
+            Some(Ok(responses)) => {
+                self.long = None;
+                out.extend(responses);
+                Pulled::Part
+            }
+        }
     }
 
-    /// Like [`WatchSession::pull`], without a copy of the events for each long response.
+    /// Like [`WatchSession::pull`], without a copy of the events for each large response. Long ones are
+    /// not read.
     pub fn pull_parted(
         &mut self,
         waker: &Waker,
@@ -223,6 +263,9 @@ impl WatchSession {
             seen: out.len(),
         };
         let now_ms = self.shared.now_ms.load(Ordering::Relaxed);
+        if self.long.is_some() {
+            return Pulled::Long;
+        }
         loop {
             out.extend(self.answers.drain(..).map(Parted::from));
             while budget.is_left(out) {
@@ -237,12 +280,16 @@ impl WatchSession {
                 if self.is_anonymous {
                     return Pulled::Anonymous;
                 }
+                if self.long.is_some() {
+                    return Pulled::Long;
+                }
             }
             if self.has_lag()
                 && let Some(lag) = self.lags.pop_front()
             {
                 return match self.catch_up(lag, mode, out) {
                     Ok(()) if self.is_anonymous => Pulled::Anonymous,
+                    Ok(()) if self.long.is_some() => Pulled::Long,
                     Ok(()) => Pulled::Part,
                     Err(error) => {
                         self.lags.push_front(lag);
@@ -255,7 +302,7 @@ impl WatchSession {
             }
             if self.answers.is_empty() && self.inbox.is_drained(waker) {
                 // An idle stream keeps no buffer.
-                self.memo = Memo::default();
+                (self.memo, self.has_asked_progress) = (Memo::default(), false);
                 return Pulled::All;
             }
         }
@@ -296,7 +343,7 @@ impl WatchSession {
         let view = shared.views.load();
         let revision = view.revision().get();
         let start = request.start_revision;
-        let (spec, id) = match self.check(&request, &view.cluster.auth, who) {
+        let (spec, id) = match self.check(&request, (&view.cluster.auth, who), &hub) {
             Ok(found) => found,
             Err(reason) => return self.reject(revision, &reason),
         };
@@ -333,8 +380,8 @@ impl WatchSession {
     fn check(
         &mut self,
         request: &WatchCreateRequest,
-        auth: &Auth,
-        who: &AuthInfo,
+        (auth, who): (&Auth, &AuthInfo),
+        hub: &Hub,
     ) -> Result<(WatchSpec, i64), Cow<'static, str>> {
         if request.start_revision < 0 {
             return Err("etcdserver: mvcc: required revision has been compacted".into());
@@ -346,7 +393,7 @@ impl WatchSession {
         may_read(auth, who, key, &request.range_end).map_err(rejection)?;
         let interest =
             interest(&request.key, &request.range_end).ok_or("mvcc: watcher range is empty")?;
-        if self.watches.len() >= limits::WATCHES_PER_STREAM_MAX {
+        if self.watches.len() >= limits::WATCHES_PER_STREAM_MAX || !hub.has_room_for(&interest) {
             return Err("etcdserver: too many requests".into());
         }
         let id = match request.watch_id {
@@ -500,8 +547,22 @@ impl WatchSession {
         let Some(Watch { spec, .. }) = found.filter(|found| found.epoch == watch.epoch) else {
             return Ok(());
         };
-        let (events, sent) = self.memo.read(places, spec, (source, mode))?;
+        let (events, filled) =
+            self.memo
+                .read(places, (spec, self.response_bytes), (source, mode))?;
         let events = Arc::clone(events);
+        let sent = match filled {
+            Filled::All => places.revisions().1,
+            Filled::Until(last) => last,
+            Filled::Long(first) => first.main,
+        };
+        let head = self.head(sent, watch.id);
+        match filled {
+            Filled::Long(first) => {
+                self.long = self.measure(&head, (spec, first), (source.view(), mode))?
+            }
+            _ => send(&self.shared, &head, events.all(), spec.fragment, out),
+        }
         if let Some(places) = places.after(sent) {
             let source = Arc::clone(source);
             self.inbox.put_back(Item::Changes {
@@ -510,9 +571,25 @@ impl WatchSession {
                 source,
             });
         }
-        let head = self.head(sent, watch.id);
-        send(&self.shared, &head, events.all(), spec.fragment, out);
         Ok(())
+    }
+
+    /// Prepares the responses for a long revision, and counts its events as sent.
+    #[cold]
+    fn measure(
+        &self,
+        head: &WatchResponse,
+        (spec, first): (&WatchSpec, Rev),
+        source: (Arc<View>, ReadMode),
+    ) -> Result<Option<Box<LongResponses>>, ReadError> {
+        let cut_at = spec
+            .fragment
+            .then_some(self.shared.options.response_bytes_max);
+        let long = LongResponses::measure((head, cut_at), (spec, first), source)?;
+        self.shared
+            .events
+            .fetch_add(long.count(), Ordering::Relaxed);
+        Ok(Some(Box::new(long)))
     }
 
     fn catch_up(
@@ -533,20 +610,25 @@ impl WatchSession {
         }
         let keys = view.keys(Authorized::internal());
         let spec = &self.watches[&lag.watch.id].spec;
-        let found = lag::read(spec, lag.cursor, keys, mode, &self.shared.steps)?;
-        let step = match found {
+        let (revision, from) = (view.revision().get(), (lag.cursor, self.response_bytes));
+        let head = self.head(revision, lag.watch.id);
+        let next = match lag::read(spec, from, (keys, mode), &self.shared.steps)? {
             CatchUp::Compacted(at) => {
                 self.end_compacted(lag.watch.id, at);
                 return Ok(());
             }
-            CatchUp::Step(step) => step,
+            CatchUp::Long(first) => {
+                self.long = self.measure(&head, (spec, first), (Arc::clone(keys), mode))?;
+                first.main + 1
+            }
+            CatchUp::Step(step) => {
+                let events = step.events.since(lag.cursor);
+                if !events.is_empty() {
+                    send(&self.shared, &head, events, spec.fragment, out);
+                }
+                step.revisions.end
+            }
         };
-        let revision = view.revision().get();
-        let (events, next) = (step.events.since(lag.cursor), step.revisions.end);
-        if !events.is_empty() {
-            let head = self.head(revision, lag.watch.id);
-            send(&self.shared, &head, events, spec.fragment, out);
-        }
         lag.cursor = lag.cursor.max(next);
         let at_head = next > revision;
         if !(at_head && self.rejoin(slot, lag.cursor)) {

@@ -19,14 +19,17 @@ mod sort;
 pub use sort::SortedRange;
 
 use crate::index::{Entry, KeyRange};
-use crate::plan::Plan;
+use crate::placeholder::rev_of;
+use crate::plan::{self, Plan};
 use crate::record::{self, Numbers, named};
 use crate::{MvccError, RangeResult, View};
 use bytes::Bytes;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use tenet_base::Revision;
 use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_STEP_ENTRIES};
+use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;
 use tenet_store::{ReadMode, Rev, varint};
@@ -114,10 +117,11 @@ fn varint_bytes(value: u64) -> usize {
 }
 
 /// What is left to return.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Rest {
     Keys(Cursor),
-    List(std::vec::IntoIter<Item>),
+    /// A list, and the position of its next item.
+    List(Arc<Vec<Item>>, usize),
 }
 
 /// A position in key order.
@@ -231,6 +235,10 @@ pub struct LongRange {
     piece: Piece,
     /// Bytes of the pieces returned so far.
     given: u64,
+    /// `rest` and `given` before the piece that was planned last.
+    mark: (Rest, u64),
+    /// The tag of each key-value in the response.
+    tag: u8,
 }
 
 impl LongRange {
@@ -250,7 +258,7 @@ impl LongRange {
             range_end: range_end.clone(),
             left: plan.limit,
         };
-        let mut piece = Piece::default();
+        let (mut piece, mark) = (Piece::default(), (Rest::Keys(cursor.clone()), 0));
         let lens = first.iter().map(|kv| field_bytes(kv.encoded_len()));
         piece.out.reserve_exact(lens.sum());
         for kv in first {
@@ -275,27 +283,61 @@ impl LongRange {
             rest: Rest::Keys(cursor),
             piece,
             given: 0,
+            mark,
+            tag: KVS,
         }
     }
 
     /// An empty result.
     pub(crate) fn of_nothing(at: i64, count: i64) -> LongRange {
+        LongRange::of_list(at, Form::Record, Vec::new(), (false, count))
+    }
+
+    fn of_list(at: i64, form: Form, list: Vec<Item>, (more, count): (bool, i64)) -> LongRange {
+        let measured = Measured {
+            bytes: list.iter().map(|item| item.field_bytes() as u64).sum(),
+            keys: list.len() as u64,
+            next_key: None,
+            more,
+            count,
+        };
+        let rest = Rest::List(Arc::new(list), 0);
         LongRange {
             at,
-            form: Form::Record,
+            form,
             key: Bytes::new(),
             range_end: Bytes::new(),
-            length: Length::Known(Measured {
-                bytes: 0,
-                keys: 0,
-                next_key: None,
-                more: false,
-                count,
-            }),
-            rest: Rest::List(Vec::new().into_iter()),
+            length: Length::Known(measured),
+            mark: (rest.clone(), 0),
+            rest,
             piece: Piece::default(),
             given: 0,
+            tag: KVS,
         }
+    }
+
+    /// Encodes the key-values as the field `number` of their response, which must be below 16. It is 2
+    /// otherwise. To be called before anything is planned.
+    pub fn set_field(&mut self, number: u8) {
+        self.tag = (number << 3) | 2;
+    }
+
+    /// Goes back to the start of the piece that was planned last, and frees it. Returns how many bytes
+    /// will be returned again.
+    pub fn rewind(&mut self) -> usize {
+        let (rest, given) = self.mark.clone();
+        (self.rest, self.piece) = (rest, Piece::default());
+        (std::mem::replace(&mut self.given, given) - given) as usize
+    }
+
+    /// The memory that its list and its next piece take.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        let listed = match &self.rest {
+            Rest::Keys(_) => 0,
+            Rest::List(list, _) => list.capacity(),
+        };
+        listed * size_of::<Item>() + self.piece.out.capacity()
     }
 
     /// The revision that the range reads.
@@ -307,8 +349,8 @@ impl LongRange {
     /// Measures the result by examining about `entries_max` more index entries. Returns the measure
     /// once it is complete.
     pub fn measure(&mut self, view: &View, entries_max: usize) -> Option<&Measured> {
-        debug_assert!(view.shows(self.revision()) && entries_max > 0);
         if let Length::Measuring(measuring) = &mut self.length {
+            debug_assert!(view.shows(Revision(self.at)) && entries_max > 0);
             let Measuring {
                 cursor,
                 counted,
@@ -358,15 +400,16 @@ impl LongRange {
     /// # Panics
     /// If the result ends with another length than announced.
     pub fn plan_piece(&mut self, view: &View, bytes_max: usize) -> Option<usize> {
-        debug_assert!(view.shows(self.revision()));
+        debug_assert!(matches!(self.rest, Rest::List(..)) || view.shows(self.revision()));
         if self.piece.bytes > 0 {
             return Some(self.piece.bytes);
         }
+        self.mark = (self.rest.clone(), self.given);
         let ended = match &mut self.rest {
             Rest::Keys(cursor) => {
                 plan_keys(&mut self.piece, cursor, view, self.at, self.form, bytes_max)
             }
-            Rest::List(list) => plan_list(&mut self.piece, list, bytes_max),
+            Rest::List(list, next) => plan_list(&mut self.piece, list, next, bytes_max),
         };
         let bytes = self.piece.bytes;
         if bytes > 0 || !ended {
@@ -405,7 +448,8 @@ impl LongRange {
             let revs = Vec::from_iter(piece.items.iter().take(at_once).map(Item::rev));
             let records = view.store.read_many(&revs, mode)?;
             for (item, data) in piece.items.drain(..revs.len()).zip(records) {
-                put_record(&mut piece.out, self.form, &item, &named(item.rev(), data));
+                let data = named(item.rev(), data);
+                put_record(&mut piece.out, (self.tag, self.form), &item, &data);
             }
         }
         let piece = std::mem::take(piece);
@@ -421,6 +465,24 @@ impl LongRange {
 }
 
 impl View {
+    /// A range of which nothing is read yet; `None` if it takes [`View::sort_range`].
+    ///
+    /// # Errors
+    /// If the revision is compacted or in the future.
+    pub fn long_range(&self, req: &RangeRequest) -> Result<Option<LongRange>, MvccError> {
+        let plan = Plan::new(req, plan::revision_of(req, self.revision, self.compacted)?);
+        let in_order = || LongRange::in_order(&req.key, &req.range_end, &plan, &[], true);
+        Ok(plan.in_key_order().then(in_order))
+    }
+
+    /// The key-values that the placeholders of an operation stand for.
+    #[must_use]
+    pub fn long_list(&self, placeholders: &[KeyValue]) -> LongRange {
+        let item = |rev| Item::new(rev, named(rev, self.store.info(rev)).len);
+        let list = placeholders.iter().map(rev_of).map(item).collect();
+        LongRange::of_list(self.revision, Form::Record, list, (false, 0))
+    }
+
     /// Whether `revision` can be read from this view.
     #[must_use]
     pub fn shows(&self, revision: Revision) -> bool {
@@ -460,15 +522,15 @@ fn plan_keys(
 }
 
 /// Adds records from a list to a piece. Returns whether there are no more.
-fn plan_list(piece: &mut Piece, list: &mut std::vec::IntoIter<Item>, bytes_max: usize) -> bool {
-    while let Some(item) = list.as_slice().first() {
+fn plan_list(piece: &mut Piece, list: &[Item], next: &mut usize, bytes_max: usize) -> bool {
+    while let Some(item) = list.get(*next) {
         let full = piece.bytes > 0 && piece.bytes + item.field_bytes() > bytes_max;
         if full || piece.items.len() == RANGE_PIECE_KEYS {
             return false;
         }
         piece.bytes += item.field_bytes();
         piece.items.push_back(*item);
-        list.next();
+        *next += 1;
     }
     true
 }
@@ -508,25 +570,25 @@ fn index_len(key_bytes: usize, numbers: &Numbers) -> usize {
     key + number(numbers.create) + number(numbers.modified) + number(numbers.version)
 }
 
-fn put_len(out: &mut Vec<u8>, len: usize) {
-    out.push(KVS);
+fn put_len(out: &mut Vec<u8>, tag: u8, len: usize) {
+    out.push(tag);
     varint::put(out, len as u64);
 }
 
 fn put_from_index(out: &mut Vec<u8>, key: &[u8], entry: &Entry) {
     let numbers = numbers_of(entry);
-    put_len(out, index_len(key.len(), &numbers));
+    put_len(out, KVS, index_len(key.len(), &numbers));
     record::encode(out, key, &[], &numbers);
 }
 
 fn put_kv(out: &mut Vec<u8>, kv: &KeyValue) {
-    put_len(out, kv.encoded_len());
+    put_len(out, KVS, kv.encoded_len());
     kv.encode_raw(out);
 }
 
 /// Appends the returned part of a record.
-fn put_record(out: &mut Vec<u8>, form: Form, item: &Item, data: &Bytes) {
-    put_len(out, item.len as usize);
+fn put_record(out: &mut Vec<u8>, (tag, form): (u8, Form), item: &Item, data: &Bytes) {
+    put_len(out, tag, item.len as usize);
     if form == Form::Record {
         out.put_long(data);
         return;

@@ -4,18 +4,17 @@
 //! the size of their values. Even an order by value does not hold the values: it compares their
 //! first bytes, and reads further only where these are equal.
 
-use super::{Form, Item, Length, LongRange, Measured, Piece, Rest};
+use super::{Form, Item, LongRange};
 use super::{len_of, named, record_at, without_value};
 use crate::index::{Entry, KeyRange};
 use crate::plan::{self, Plan};
 use crate::record;
-use crate::select::{Selected, Selection, held_keys_max};
+use crate::select::{Selected, Selection};
 use crate::{MvccError, View};
-use bytes::Bytes;
 use std::cmp::Ordering;
 use std::ops::Range;
 use tenet_base::Revision;
-use tenet_base::limits::{RANGE_SORT_BYTES, RANGE_SORT_ENTRY_BYTES};
+use tenet_base::limits::RANGE_SORT_BYTES;
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_store::{ReadMode, Rev};
@@ -46,6 +45,12 @@ impl SortedRange {
         self.rest.len()
     }
 
+    /// The memory that its list takes.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.rest.len() * size_of::<Item>()
+    }
+
     /// The number of keys in the range, whatever the limit.
     pub(crate) fn count(&self) -> i64 {
         self.count
@@ -59,46 +64,15 @@ impl SortedRange {
 
     /// The next `keys_max` keys.
     pub(crate) fn take(&mut self, keys_max: usize) -> LongRange {
-        let list = if keys_max < self.rest.len() {
-            let taken: Vec<Item> = self.rest.by_ref().take(keys_max).collect();
-            taken.into_iter()
-        } else {
-            std::mem::take(&mut self.rest)
+        let list = match keys_max < self.rest.len() {
+            true => self.rest.by_ref().take(keys_max).collect(),
+            false => std::mem::take(&mut self.rest).collect(),
         };
-        let bytes = list.as_slice().iter().map(|item| item.field_bytes() as u64);
-        LongRange {
-            at: self.at,
-            form: self.form,
-            key: Bytes::new(),
-            range_end: Bytes::new(),
-            length: Length::Known(Measured {
-                bytes: bytes.sum(),
-                keys: list.len() as u64,
-                next_key: None,
-                more: self.more,
-                count: self.count,
-            }),
-            rest: Rest::List(list),
-            piece: Piece::default(),
-            given: 0,
-        }
+        LongRange::of_list(self.at, self.form, list, (self.more, self.count))
     }
 }
 
 impl View {
-    /// The approximate memory that [`View::sort_range`] needs for a request.
-    #[must_use]
-    pub fn sort_bytes(&self, req: &RangeRequest) -> usize {
-        match plan::revision_of(req, self.revision, self.compacted) {
-            Ok(at) => {
-                let range = KeyRange::new(&req.key, &req.range_end);
-                let keys = self.tree.count(range, at) as usize;
-                keys.min(held_keys_max(&Plan::new(req, at))) * RANGE_SORT_ENTRY_BYTES
-            }
-            Err(_) => 0,
-        }
-    }
-
     /// Lists the records of a range in any order. Takes long for many keys. Reads values, and waits
     /// for the disk, only to sort by them.
     ///

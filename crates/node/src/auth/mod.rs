@@ -5,6 +5,7 @@
 
 mod attempts;
 mod jwt;
+mod login;
 mod passwords;
 mod service;
 mod tokens;

@@ -11,11 +11,7 @@ pub(super) enum End {
     /// Events below this revision are gone.
     Compacted(i64),
     /// The cluster rejects the watch, or the user who opened it, for this reason.
-    Rejected {
-        reason: String,
-        /// The token with which it was opened.
-        token: Option<bytes::Bytes>,
-    },
+    Rejected { reason: String },
 }
 
 /// What has happened to a watch that had read everything.

@@ -1,8 +1,9 @@
-//! Watches: all watchers of a range share one watch on the cluster.
+//! Watches: all watchers of a range with the same token share one watch on the cluster.
 //!
 //! [`Watches`] is the stream of one client. Its watchers follow the [`history`] of their ranges,
 //! which tasks read from the cluster ([`range`]). So a watcher costs the cluster a check of its
-//! rights when it is created, and nothing afterwards.
+//! rights when it is created, and nothing afterwards. Tokens are kept apart, since the cluster ends a watch
+//! only when the user who opened it loses the right to it.
 //!
 //! Invariant: a watcher gets every event of its range from its first revision on, once and in order,
 //! while members fail, and however slowly it reads.
@@ -14,6 +15,7 @@ mod range;
 mod respond;
 mod stream;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,10 +27,13 @@ pub(crate) use range::Reader;
 use range::WatchedRange;
 pub use stream::Watches;
 
+/// What the watchers of one history have in common: the range, and the token of their user.
+type Shared = (KeyRange, Option<Bytes>);
+
 /// All watched ranges.
 #[derive(Debug, Default)]
 pub(crate) struct WatchedRanges {
-    ranges: Mutex<HashMap<KeyRange, Arc<WatchedRange>>>,
+    ranges: Mutex<HashMap<Shared, Arc<WatchedRange>>>,
     /// Events that were sent to watchers.
     pub(crate) events_sent: Counter,
 }
@@ -42,24 +47,24 @@ pub(crate) struct WatchCounts {
 
 impl WatchedRanges {
     /// Adds a watcher of a range that reads from revision `next` on.
-    fn follow(&self, range: &KeyRange, next: i64) -> (Arc<WatchedRange>, Follower) {
+    fn follow(&self, shared: Shared, next: i64) -> (Arc<WatchedRange>, Follower) {
         let mut ranges = self.ranges.lock();
         let watched = ranges
-            .entry(range.clone())
-            .or_insert_with(|| Arc::new(WatchedRange::new(range.clone())));
+            .entry(shared)
+            .or_insert_with_key(|(range, _)| Arc::new(WatchedRange::new(range.clone())));
         let follower = watched.history.lock().follow(next);
         (watched.clone(), follower)
     }
 
     /// Removes a watcher, and the range with its last one.
-    fn leave(&self, range: &KeyRange, watched: &WatchedRange, follower: Follower) {
+    fn leave(&self, shared: &Shared, watched: &WatchedRange, follower: Follower) {
         watched.leave(follower);
         let mut ranges = self.ranges.lock();
         // Another watcher may have come meanwhile, even after the range was removed and added.
-        if let Some(found) = ranges.get(range)
+        if let Some(found) = ranges.get(shared)
             && found.history.lock().followers == 0
         {
-            ranges.remove(range);
+            ranges.remove(shared);
         }
     }
 

@@ -85,7 +85,7 @@ impl WatchedRange {
             Err(error) => Err(error),
         };
         if let Err(error) = ended {
-            let end = end_of(error, reader.token);
+            let end = end_of(error);
             self.history.lock().end(segment, &end);
         }
     }
@@ -172,7 +172,7 @@ impl WatchedRange {
 }
 
 /// Why the watchers of a segment end.
-fn end_of(error: WatchError, token: Option<Bytes>) -> End {
+fn end_of(error: WatchError) -> End {
     let reason = match error {
         WatchError::Compacted {
             compact_revision, ..
@@ -180,7 +180,7 @@ fn end_of(error: WatchError, token: Option<Bytes>) -> End {
         WatchError::Refused { reason } | WatchError::Canceled { reason } => reason,
         WatchError::Call(error) => rejection(error.code(), &error.to_string()),
     };
-    End::Rejected { reason, token }
+    End::Rejected { reason }
 }
 
 /// The reason for a rejected watch. As in etcd, it is the text of a whole status.

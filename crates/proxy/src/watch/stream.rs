@@ -84,6 +84,10 @@ impl Watches {
         }
     }
 
+    fn token(&self) -> Option<Bytes> {
+        self.reader.as_ref()?.token.clone()
+    }
+
     fn respond(&mut self, response: &WatchResponse) {
         self.responses.push_back(encode(response));
     }
@@ -161,7 +165,7 @@ impl Watches {
             0 => header.revision + 1,
             start => start,
         };
-        let (watched, follower) = self.ranges.follow(&spec.range, next);
+        let (watched, follower) = self.ranges.follow((spec.range.clone(), self.token()), next);
         let watcher = Box::new(Watcher {
             spec,
             watched,
@@ -199,7 +203,8 @@ impl Watches {
                 watched,
                 follower,
             } = *watcher;
-            self.ranges.leave(&spec.range, &watched, follower);
+            self.ranges
+                .leave(&(spec.range, self.token()), &watched, follower);
         }
         self.note_progress(id);
     }
@@ -241,20 +246,11 @@ impl Watches {
                 };
                 self.respond(&response);
             }
-            // The watch was opened as another user. This one may have the rights.
-            Notice::Ended(End::Rejected { token, .. })
-                if self
-                    .reader
-                    .as_ref()
-                    .is_some_and(|reader| reader.token != token) =>
-            {
-                self.ready.push_back(id);
-            }
             // The client has to open the stream again, with a new token.
-            Notice::Ended(End::Rejected { reason, .. }) if is_about_token(&reason) => {
+            Notice::Ended(End::Rejected { reason }) if is_about_token(&reason) => {
                 return Err(ApiError::AuthEnabled);
             }
-            Notice::Ended(End::Rejected { reason, .. }) => {
+            Notice::Ended(End::Rejected { reason }) => {
                 self.leave(id);
                 self.respond_canceled(id, reason);
             }
@@ -295,7 +291,7 @@ impl Watches {
         let ids: BTreeSet<i64> = active.map(|(id, _)| *id).collect();
         if !ids.is_empty() {
             // Each asks for progress once it has read everything.
-            self.ready.extend(&ids);
+            self.ready = ids.iter().copied().collect();
             self.awaited = Some(ids);
         }
     }

@@ -1,15 +1,9 @@
 //! Range responses whose key-values are read while they are sent.
 //!
 //! A response is opened on the newest view. A short one is returned whole. For a long one the
-//! length is computed first, then the key-values are read piece by piece on demand: on the calling
-//! task if they are in memory or in the page cache, else in the pool of [`ColdReads`]. The view is
-//! replaced by newer ones while they still show the same revision, so a slow reader keeps an old
-//! state alive only once a compaction has passed its revision.
-//!
-//! [`ColdReads`]: super::ColdReads
+//! length is computed first, then the key-values are read piece by piece on demand.
 
-use super::Share;
-use super::budget::Reserved;
+use super::message::{LongMessage, Part};
 use crate::node::{Node, read_error};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -23,9 +17,6 @@ use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
 use tenet_state::{ReadFailure, check_range, check_range_stream};
 use tenet_store::ReadMode;
 
-/// Bytes held for each key of a sorted response.
-const LISTED_BYTES: usize = 16;
-
 /// The response to a range request.
 #[derive(Debug)]
 pub enum OpenedRange<L = Box<LongRangeResponse>> {
@@ -38,89 +29,36 @@ pub enum OpenedRange<L = Box<LongRangeResponse>> {
 /// A long range response: one message whose key-values follow in pieces.
 #[derive(Debug)]
 pub struct LongRangeResponse {
-    node: Node,
-    view: Arc<View>,
-    /// `None` while a thread of the pool reads from it, and after an error.
-    range: Option<Box<LongRange>>,
-    without_kvs: RangeResponse,
-    kvs_bytes: u64,
-    share: Share,
-    _list: Option<Reserved>,
+    /// The response without its key-values.
+    pub without_kvs: RangeResponse,
+    /// The key-values, encoded as fields of the response.
+    pub kvs: LongMessage,
 }
 
 impl LongRangeResponse {
-    fn new(node: &Node, view: Arc<View>, range: Box<LongRange>, share: Share) -> LongRangeResponse {
+    fn new(node: &Node, view: Arc<View>, range: Box<LongRange>) -> LongRangeResponse {
         let measured = range.measured().expect("the range was measured");
+        let without_kvs = RangeResponse {
+            header: Some(node.header_at(view.revision())),
+            kvs: Vec::new(),
+            more: measured.more,
+            count: measured.count,
+        };
+        let (bytes, view) = (
+            measured.bytes,
+            node.kept_views().keep(view, range.revision()),
+        );
         LongRangeResponse {
-            without_kvs: RangeResponse {
-                header: Some(node.header_at(view.revision())),
-                kvs: Vec::new(),
-                more: measured.more,
-                count: measured.count,
-            },
-            kvs_bytes: measured.bytes,
-            node: node.clone(),
-            view,
-            range: Some(range),
-            share,
-            _list: None,
+            without_kvs,
+            kvs: LongMessage::new(node, view, [Part::Range(range)].into(), bytes),
         }
-    }
-
-    /// The response without its key-values.
-    #[must_use]
-    pub fn without_kvs(&self) -> &RangeResponse {
-        &self.without_kvs
-    }
-
-    /// Length of all key-values, encoded as fields of the response.
-    #[must_use]
-    pub fn kvs_bytes(&self) -> u64 {
-        self.kvs_bytes
-    }
-
-    /// The next key-values, encoded as fields of the response: at most `bytes_max`, or a single one
-    /// that is longer. Empty after the last. Waits for the medium and for the shared memory budget.
-    ///
-    /// # Errors
-    /// If a value cannot be read, or the member stops. Every later call fails too.
-    pub async fn next(&mut self, bytes_max: usize) -> Result<Bytes, ApiError> {
-        let mut range = self.range.take().ok_or(ApiError::Stopped)?;
-        let newest = self.node.newest();
-        if newest.shows(range.revision()) {
-            self.view = newest;
-        }
-        let bytes = loop {
-            match range.plan_piece(&self.view, bytes_max) {
-                Some(bytes) => break bytes,
-                None => tokio::task::yield_now().await,
-            }
-        };
-        if bytes == 0 {
-            self.range = Some(range);
-            return Ok(Bytes::new());
-        }
-        let charge = self.share.take(bytes).await;
-        let piece = match range.read_piece(&self.view, ReadMode::Cached) {
-            Err(error) if error.is_cold() => {
-                let view = Arc::clone(&self.view);
-                let read = move || (range.read_piece(&view, ReadMode::Blocking), range);
-                let (piece, back) = self.node.cold_reads().run(read).await?;
-                range = back;
-                piece
-            }
-            other => other,
-        };
-        let piece = piece.map_err(|error| self.node.failed_read(error))?;
-        self.range = Some(range);
-        Ok(charge.attach_to(piece))
     }
 }
 
 impl Node {
     /// The error that a client gets for a failed read. Requests the CORRUPT alarm for a damaged
     /// value.
-    fn failed_read(&self, error: impl Into<ReadFailure>) -> ApiError {
+    pub(super) fn failed_read(&self, error: impl Into<ReadFailure>) -> ApiError {
         let error = error.into();
         if matches!(error, ReadFailure::Store(_)) {
             self.progress().set_damage_seen();
@@ -164,8 +102,7 @@ impl Node {
                     while range.measure(&view, RANGE_STEP_ENTRIES).is_none() {
                         tokio::task::yield_now().await;
                     }
-                    let share = self.read_budget().share();
-                    let answer = LongRangeResponse::new(self, view, range, share);
+                    let answer = LongRangeResponse::new(self, view, range);
                     Ok(OpenedRange::Long(Box::new(answer)))
                 }
                 Opened::Sorted => Box::pin(self.sort(view, request)).await,
@@ -189,37 +126,23 @@ impl Node {
 
     /// Opens a range in another order than that of the keys.
     async fn sort(&self, view: Arc<View>, request: RangeRequest) -> Result<OpenedRange, ApiError> {
-        let (sorted, list) = self.sorted(&view, &request).await?;
-        let share = self.read_budget().share();
-        let mut answer = LongRangeResponse::new(self, view, Box::new(sorted.whole()), share);
-        answer._list = Some(list);
+        let sorted = self.sorted(&view, &request).await?;
+        let answer = LongRangeResponse::new(self, view, Box::new(sorted.whole()));
         Ok(OpenedRange::Long(Box::new(answer)))
     }
 
-    /// Sorts the keys of a range. Since this can take much time and memory, only some sorts run at
-    /// once, and each waits for the shared budget. The sorted list is charged as long as it is
-    /// held.
-    async fn sorted(
+    /// Sorts the keys of a range. Since this can take much time and memory, only some sorts run at once.
+    pub(super) async fn sorted(
         &self,
         view: &Arc<View>,
         request: &RangeRequest,
-    ) -> Result<(SortedRange, Reserved), ApiError> {
-        let turn = self.sorts().acquire().await;
-        let _turn = turn.map_err(|_| ApiError::Stopped)?;
-        let bytes = view.sort_bytes(request);
-        let reserved = self.read_budget().reserve(bytes).await;
-        let mut reserved = reserved.ok_or(ApiError::Stopped)?;
+    ) -> Result<SortedRange, ApiError> {
         let (of, request) = (Arc::clone(view), request.clone());
-        let sorted = self
-            .cold_reads()
-            .run(move || of.sort_range(&request))
-            .await?;
-        let sorted = sorted.map_err(|error| self.failed_read(error))?;
-        reserved.shrink_to(sorted.keys() * LISTED_BYTES);
-        Ok((sorted, reserved))
+        let sorted = self.sorts().run(move || of.sort_range(&request)).await?;
+        sorted.map_err(|error| self.failed_read(error))
     }
 
-    /// Reads keys in chunks, all at one revision.
+    /// Reads keys in chunks, all at one revision. The right of `who` is checked again for each.
     ///
     /// # Errors
     /// As etcd's RangeStream, for errors that are known before the first chunk.
@@ -235,18 +158,22 @@ impl Node {
         let view = self.readable(&request, who)?;
         self.metrics().read_stream();
         let chunk_bytes = self.request_bytes_max();
-        let (chunks, list) = if Chunks::needs_sort(&request) {
-            let (sorted, list) = Box::pin(self.sorted(&view, &request)).await?;
-            let chunks = Chunks::of_sorted(request, sorted, view.revision(), chunk_bytes);
-            (chunks, Some(list))
+        let keys = (request.key.clone(), request.range_end.clone());
+        let (list_bytes, chunks) = if Chunks::needs_sort(&request) {
+            let sorted = Box::pin(self.sorted(&view, &request)).await?;
+            (
+                sorted.held_bytes(),
+                Chunks::of_sorted(request, sorted, view.revision(), chunk_bytes),
+            )
         } else {
-            (Chunks::new(request, chunk_bytes), None)
+            (0, Chunks::new(request, chunk_bytes))
         };
         Ok(RangeStream {
             node: self.clone(),
-            chunks,
-            share: self.read_budget().share(),
-            _list: list,
+            chunks: Some(chunks),
+            keys,
+            who: who.lasting(),
+            list_bytes,
         })
     }
 }
@@ -255,18 +182,26 @@ impl Node {
 #[derive(Debug)]
 pub struct RangeStream {
     node: Node,
-    chunks: Chunks,
-    share: Share,
-    _list: Option<Reserved>,
+    /// `None` once the right to read them is lost.
+    chunks: Option<Chunks>,
+    /// The key and the range end of the request.
+    keys: (Bytes, Bytes),
+    who: AuthInfo,
+    /// The memory of the list of a sorted range.
+    list_bytes: usize,
 }
 
 impl RangeStream {
     /// The next chunk. Its key-values must be fetched before the next call. `None` after the last
     /// chunk and after an error.
     pub async fn next(&mut self) -> Option<Result<LongRangeResponse, ApiError>> {
-        while !self.chunks.is_done() {
-            let view = self.node.newest();
-            match self.chunks.step(&view, RANGE_STEP_ENTRIES) {
+        while let Some(chunks) = self.chunks.as_mut().filter(|chunks| !chunks.is_done()) {
+            let (key, range_end) = &self.keys;
+            let view = match self.node.frontend().readable(key, range_end, &self.who) {
+                Ok(view) => view,
+                Err(error) => return self.chunks.take().map(|_| Err(error)),
+            };
+            match chunks.step(&view, RANGE_STEP_ENTRIES) {
                 Ok(Some(chunk)) => return Some(Ok(self.answer(view, chunk))),
                 Ok(None) => tokio::task::yield_now().await,
                 Err(error) => return Some(Err(self.node.failed_read(error))),
@@ -277,8 +212,8 @@ impl RangeStream {
 
     fn answer(&self, view: Arc<View>, chunk: RangeChunk) -> LongRangeResponse {
         let RangeChunk { range, end } = chunk;
-        let mut answer =
-            LongRangeResponse::new(&self.node, view, Box::new(range), self.share.clone());
+        let mut answer = LongRangeResponse::new(&self.node, view, Box::new(range));
+        answer.kvs.add_held_bytes(self.list_bytes);
         answer.without_kvs = end.map_or_else(RangeResponse::default, |end| self.last(end));
         answer
     }

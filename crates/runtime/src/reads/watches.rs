@@ -1,12 +1,13 @@
 //! The watch session of one client stream, with a pool for reads of the history that may block.
 
-use super::ColdReads;
+use super::message::{LongMessage, Part};
 use crate::hand_over::hand_over_long;
+use crate::node::Node;
 use bytes::Bytes;
-use std::sync::Arc;
 use std::task::Waker;
+use tenet_base::Revision;
 use tenet_base::limits::WATCH_STEP_WATCHERS;
-use tenet_member::{AuthInfo, Progress, Pulled, WatchSession};
+use tenet_member::{AuthInfo, LongEvents, Pulled, WatchSession};
 use tenet_proto::etcdserverpb::WatchRequest;
 use tenet_proto::{ApiError, Parted};
 use tenet_store::ReadMode;
@@ -15,23 +16,18 @@ use tenet_store::ReadMode;
 #[derive(Debug)]
 pub struct Watches {
     session: WatchSession,
-    pool: ColdReads,
-    progress: Arc<Progress>,
+    node: Node,
 }
 
 impl Watches {
-    pub(crate) fn new(session: WatchSession, pool: ColdReads, progress: Arc<Progress>) -> Watches {
-        Watches {
-            session,
-            pool,
-            progress,
-        }
+    pub(crate) fn new(session: WatchSession, node: Node) -> Watches {
+        Watches { session, node }
     }
 
     /// Requests the CORRUPT alarm if a value was unreadable.
     fn checked(&self, pulled: Pulled) -> Pulled {
         if matches!(pulled, Pulled::Unreadable(_)) {
-            self.progress.set_damage_seen();
+            self.node.progress().set_damage_seen();
         }
         pulled
     }
@@ -40,6 +36,33 @@ impl Watches {
     #[must_use]
     pub fn takes_requests(&self) -> bool {
         self.session.takes_requests()
+    }
+
+    /// See [`WatchSession::set_frugal`].
+    pub fn set_frugal(&mut self, is_frugal: bool) {
+        self.session.set_frugal(is_frugal);
+    }
+
+    /// The responses that follow those of a pull which has returned [`Pulled::Long`].
+    pub fn take_long(&mut self) -> Vec<LongMessage> {
+        let Some(long) = self.session.take_long() else {
+            return Vec::new();
+        };
+        let revision = long
+            .messages
+            .first()
+            .map_or(0, |(_, events)| events.revision());
+        // The previous values are those of the revision before.
+        let view = self
+            .node
+            .kept_views()
+            .keep(long.view, Revision(revision - 1));
+        let message = |(head, events): (Bytes, LongEvents)| {
+            let len = head.len() as u64 + events.len_bytes();
+            let parts = [Part::Bytes(head, 0), Part::Events(Box::new(events))];
+            LongMessage::new(&self.node, view.clone(), parts.into(), len)
+        };
+        long.messages.into_iter().map(message).collect()
     }
 
     /// Handles a request of the client. Its responses come with the next [`Watches::pull`].
@@ -55,7 +78,7 @@ impl Watches {
         self.checked(pulled)
     }
 
-    /// Like [`Watches::pull`], without a copy of the events for each long response.
+    /// Like [`Watches::pull`], without a copy of the events for each large response. Long ones are not read.
     pub fn pull_parted(
         &mut self,
         waker: &Waker,
@@ -68,7 +91,7 @@ impl Watches {
         self.checked(pulled)
     }
 
-    /// Like [`Watches::pull`], on a thread that may block. No waker is registered for later events.
+    /// Like [`Watches::pull_parted`], on a thread that may block. No waker is registered for later events.
     ///
     /// # Errors
     /// If the member stops meanwhile.
@@ -76,12 +99,13 @@ impl Watches {
         mut self,
         budget_bytes: usize,
     ) -> Result<(Watches, Vec<Bytes>, Pulled), ApiError> {
-        let pool = self.pool.clone();
+        let pool = self.node.cold_reads().clone();
         let read = move || {
             let (mut out, session) = (Vec::new(), &mut self.session);
-            let pulled = session.pull(Waker::noop(), budget_bytes, ReadMode::Blocking, &mut out);
+            let pulled =
+                session.pull_parted(Waker::noop(), budget_bytes, ReadMode::Blocking, &mut out);
             let pulled = self.checked(pulled);
-            (self, out, pulled)
+            (self, out.into_iter().map(Bytes::from).collect(), pulled)
         };
         pool.run(read).await
     }

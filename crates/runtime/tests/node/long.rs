@@ -37,16 +37,16 @@ async fn open(node: &Node, request: RangeRequest) -> Box<LongRangeResponse> {
 async fn whole(answer: &mut LongRangeResponse) -> Result<RangeResponse, (usize, ApiError)> {
     let mut kvs = Vec::new();
     loop {
-        match answer.next(10_000).await {
+        match answer.kvs.next(10_000).await {
             Ok(piece) if piece.is_empty() => break,
             Ok(piece) => kvs.extend_from_slice(&piece),
             Err(error) => return Err((kvs.len(), error)),
         }
     }
-    assert_eq!(kvs.len() as u64, answer.kvs_bytes());
+    assert_eq!(kvs.len() as u64, answer.kvs.len_bytes());
     Ok(RangeResponse {
         kvs: RangeResponse::decode(&kvs[..]).unwrap().kvs,
-        ..answer.without_kvs().clone()
+        ..answer.without_kvs.clone()
     })
 }
 
@@ -124,7 +124,7 @@ async fn an_open_response_is_not_changed_by_writes_and_compactions() {
         .await
         .unwrap();
     let mut begun = stream.next().await.unwrap().unwrap();
-    let first = answer.next(10_000).await.unwrap();
+    let first = answer.kvs.next(10_000).await.unwrap();
 
     put_all(&node, "the second").await;
     let revision = node.header().revision;
@@ -152,13 +152,13 @@ async fn whole_behind(answer: &mut LongRangeResponse, first: Bytes) -> RangeResp
     let mut kvs = first.to_vec();
     drop(first);
     loop {
-        let piece = answer.next(10_000).await.unwrap();
+        let piece = answer.kvs.next(10_000).await.unwrap();
         if piece.is_empty() {
             break;
         }
         kvs.extend_from_slice(&piece);
     }
-    assert_eq!(kvs.len() as u64, answer.kvs_bytes());
+    assert_eq!(kvs.len() as u64, answer.kvs.len_bytes());
     RangeResponse::decode(&kvs[..]).unwrap()
 }
 
@@ -201,10 +201,10 @@ async fn a_damaged_value_ends_the_response_that_includes_it() {
         tokio::task::yield_now().await;
     }
     assert!(
-        bytes > 100_000 && (bytes as u64) < answer.kvs_bytes(),
+        bytes > 100_000 && (bytes as u64) < answer.kvs.len_bytes(),
         "{bytes}"
     );
-    assert!(answer.next(10_000).await.is_err(), "nothing follows");
+    assert!(answer.kvs.next(10_000).await.is_err(), "nothing follows");
     let mut stream = node.range_stream(old, &AuthInfo::Member).await.unwrap();
     let mut failed = None;
     while let Some(Ok(mut chunk)) = stream.next().await {

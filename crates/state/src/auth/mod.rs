@@ -8,12 +8,14 @@
 //! so does the one that enables authentication.
 
 mod go_sort;
+mod grants;
 mod key_ranges;
 mod requests;
 mod rights;
 #[cfg(test)]
 mod tests;
 
+pub use grants::Grants;
 pub use requests::Checks;
 pub use rights::{Access, Authorized, Requester};
 
@@ -49,8 +51,9 @@ pub struct Auth {
     /// Whether authentication was ever enabled. etcd stores the switch only since then.
     was_enabled: bool,
     revision: u64,
-    users: BTreeMap<String, User>,
-    roles: BTreeMap<String, Role>,
+    // Each change is made to a copy, which shares what stays.
+    users: Arc<BTreeMap<Arc<str>, Arc<User>>>,
+    roles: Arc<BTreeMap<Arc<str>, Grants>>,
     /// Derived from `users` and `roles`.
     rights: RightsByUser,
 }
@@ -73,8 +76,8 @@ impl Auth {
             enabled: false,
             was_enabled: false,
             revision: 1,
-            users: BTreeMap::new(),
-            roles: BTreeMap::new(),
+            users: Arc::default(),
+            roles: Arc::default(),
             rights: RightsByUser::default(),
         }
     }
@@ -94,12 +97,12 @@ impl Auth {
     /// The record of a user.
     #[must_use]
     pub fn user(&self, name: &str) -> Option<&User> {
-        self.users.get(name)
+        self.users.get(name).map(Arc::as_ref)
     }
 
-    /// A role by its name.
+    /// The permissions of a role.
     #[must_use]
-    pub fn role(&self, name: &str) -> Option<&Role> {
+    pub fn role(&self, name: &str) -> Option<&Grants> {
         self.roles.get(name)
     }
 
@@ -109,11 +112,13 @@ impl Auth {
     }
 
     pub(crate) fn users(&self) -> impl Iterator<Item = (&str, &User)> {
-        self.users.iter().map(|(name, user)| (name.as_str(), user))
+        self.users.iter().map(|(name, user)| (&**name, &**user))
     }
 
-    pub(crate) fn roles(&self) -> impl Iterator<Item = (&str, &Role)> {
-        self.roles.iter().map(|(name, role)| (name.as_str(), role))
+    pub(crate) fn roles(&self) -> impl Iterator<Item = (&str, Role)> {
+        self.roles
+            .iter()
+            .map(|(name, role)| (&**name, role.record()))
     }
 
     pub(crate) fn restore_switch(&mut self, enabled: bool) {
@@ -126,13 +131,13 @@ impl Auth {
 
     /// Restores a user. Roles must come first, since the rights of the user follow from them.
     pub(crate) fn restore_user(&mut self, name: String, user: User) {
-        self.rights
-            .insert(name.clone(), Rights::of(&user, &self.roles));
-        self.users.insert(name, user);
+        let name = Arc::from(name);
+        self.rights.insert(&name, Rights::of(&user, &self.roles));
+        Arc::make_mut(&mut self.users).insert(name, Arc::new(user));
     }
 
     pub(crate) fn restore_role(&mut self, name: String, role: Role) {
-        self.roles.insert(name, role);
+        Arc::make_mut(&mut self.roles).insert(name.into(), role.into());
     }
 
     /// Applies a request about users, roles or authentication; `None` if it is not one. Readers may
@@ -185,7 +190,7 @@ impl Auth {
         if !self.enabled {
             return Err(ApiError::AuthNotEnabled);
         }
-        let user = self.users.get(&r.name).ok_or(ApiError::AuthFailed)?;
+        let user = self.user(&r.name).ok_or(ApiError::AuthFailed)?;
         if no_password(user.options) {
             return Err(ApiError::AuthFailed);
         }
@@ -220,7 +225,7 @@ impl Auth {
         } else if let Some(r) = request.auth_user_get.as_deref() {
             self.user_get(who, r, header)
         } else if request.auth_user_list.is_some() {
-            let users = self.users.keys().cloned().collect();
+            let users = self.users.keys().map(|name| name.to_string()).collect();
             Ok(Response::AuthUserList(AuthUserListResponse {
                 header,
                 users,
@@ -228,7 +233,7 @@ impl Auth {
         } else if let Some(r) = request.auth_role_get.as_deref() {
             self.role_get(who, r, header)
         } else if request.auth_role_list.is_some() {
-            let roles = self.roles.keys().cloned().collect();
+            let roles = self.roles.keys().map(|name| name.to_string()).collect();
             Ok(Response::AuthRoleList(AuthRoleListResponse {
                 header,
                 roles,
@@ -277,11 +282,14 @@ impl Auth {
     }
 
     fn user_mut(&mut self, name: &str) -> Result<&mut User, ApiError> {
-        self.users.get_mut(name).ok_or(ApiError::UserNotFound)
+        let user = Arc::make_mut(&mut self.users).get_mut(name);
+        user.map(Arc::make_mut).ok_or(ApiError::UserNotFound)
     }
 
-    fn role_mut(&mut self, name: &str) -> Result<&mut Role, ApiError> {
-        self.roles.get_mut(name).ok_or(ApiError::RoleNotFound)
+    fn role_mut(&mut self, name: &str) -> Result<&mut Grants, ApiError> {
+        Arc::make_mut(&mut self.roles)
+            .get_mut(name)
+            .ok_or(ApiError::RoleNotFound)
     }
 
     fn changed(&mut self) -> Done {
@@ -301,10 +309,9 @@ impl Auth {
 
     /// Derives the rights of the users that `concerns` selects by name and roles.
     fn derive_rights(&mut self, concerns: impl Fn(&str, &[String]) -> bool) {
-        for (name, user) in &self.users {
+        for (name, user) in &*self.users {
             if concerns(name, &user.roles) {
-                self.rights
-                    .insert(name.clone(), Rights::of(user, &self.roles));
+                self.rights.insert(name, Rights::of(user, &self.roles));
             }
         }
     }
@@ -321,7 +328,7 @@ impl Auth {
         if r.name.is_empty() {
             return Err(ApiError::UserEmpty);
         }
-        if self.users.contains_key(&r.name) {
+        if self.user(&r.name).is_some() {
             return Err(ApiError::UserAlreadyExist);
         }
         let user = User {
@@ -330,13 +337,16 @@ impl Auth {
             roles: Vec::new(),
             options: Some(r.options.unwrap_or_default()),
         };
-        self.users.insert(r.name.clone(), user);
-        self.user_changed(&r.name)
+        self.restore_user(r.name.clone(), user);
+        self.changed()
     }
 
     fn user_delete(&mut self, r: &AuthUserDeleteRequest) -> Done {
         self.protect_root(r.name == ROOT)?;
-        self.users.remove(&r.name).ok_or(ApiError::UserNotFound)?;
+        let users = Arc::make_mut(&mut self.users);
+        users
+            .remove(r.name.as_str())
+            .ok_or(ApiError::UserNotFound)?;
         self.rights.remove(&r.name);
         self.changed()
     }
@@ -368,7 +378,7 @@ impl Auth {
     fn user_grant_role(&mut self, r: &AuthUserGrantRoleRequest) -> Done {
         // As in etcd: the user is looked up first, and the root role need not exist.
         self.user_mut(&r.user)?;
-        if r.role != ROOT && !self.roles.contains_key(&r.role) {
+        if r.role != ROOT && self.role(&r.role).is_none() {
             return Err(ApiError::RoleNotFound);
         }
         let roles = &mut self.user_mut(&r.user)?.roles;
@@ -393,24 +403,27 @@ impl Auth {
         if r.name.is_empty() {
             return Err(ApiError::RoleEmpty);
         }
-        if self.roles.contains_key(&r.name) {
+        if self.role(&r.name).is_some() {
             return Err(ApiError::RoleAlreadyExist);
         }
         let role = Role {
             name: owned(r.name.as_bytes()),
             key_permission: Vec::new(),
         };
-        self.roles.insert(r.name.clone(), role);
+        self.restore_role(r.name.clone(), role);
         self.changed()
     }
 
     fn role_delete(&mut self, r: &AuthRoleDeleteRequest) -> Done {
         self.protect_root(r.role == ROOT)?;
-        self.roles.remove(&r.role).ok_or(ApiError::RoleNotFound)?;
-        for (name, user) in &mut self.users {
-            if strip(&mut user.roles, &r.role) {
-                self.rights
-                    .insert(name.clone(), Rights::of(user, &self.roles));
+        let roles = Arc::make_mut(&mut self.roles);
+        roles
+            .remove(r.role.as_str())
+            .ok_or(ApiError::RoleNotFound)?;
+        for (name, user) in Arc::make_mut(&mut self.users) {
+            if user.roles.contains(&r.role) {
+                strip(&mut Arc::make_mut(user).roles, &r.role);
+                self.rights.insert(name, Rights::of(user, &self.roles));
             }
         }
         self.changed()
@@ -427,11 +440,11 @@ impl Auth {
         if !own.contains(&r.role) {
             self.check_root(who)?;
         }
-        let role = self.roles.get(&r.role).ok_or(ApiError::RoleNotFound)?;
+        let role = self.role(&r.role).ok_or(ApiError::RoleNotFound)?;
         let perm = if r.role == ROOT {
             vec![everything()]
         } else {
-            role.key_permission.clone()
+            role.iter().cloned().collect()
         };
         Ok(Response::AuthRoleGet(AuthRoleGetResponse { header, perm }))
     }
@@ -441,32 +454,16 @@ impl Auth {
         if !is_range(&given.key, &given.range_end) {
             return Err(ApiError::InvalidAuthMgmt);
         }
-        let list = &mut self.role_mut(&r.name)?.key_permission;
-        // Only the first permission of a key is compared, as in etcd. So one that is not the first
-        // is added again instead of being replaced. Which one is the first depends on the sort, as
-        // only keys are sorted.
-        let first = list.partition_point(|held| held.key < given.key);
-        match list.get_mut(first) {
-            Some(held) if held.key == given.key && held.range_end == given.range_end => {
-                held.perm_type = given.perm_type;
-            }
-            _ => {
-                list.push(Permission {
-                    perm_type: given.perm_type,
-                    key: owned(&given.key),
-                    range_end: owned(&given.range_end),
-                });
-                go_sort::sort(list, |a, b| a.key < b.key);
-            }
-        }
+        self.role_mut(&r.name)?.grant(Permission {
+            perm_type: given.perm_type,
+            key: owned(&given.key),
+            range_end: owned(&given.range_end),
+        });
         self.role_changed(&r.name)
     }
 
     fn role_revoke(&mut self, r: &AuthRoleRevokePermissionRequest) -> Done {
-        let list = &mut self.role_mut(&r.role)?.key_permission;
-        let before = list.len();
-        list.retain(|held| held.key != r.key || held.range_end != r.range_end);
-        if list.len() == before {
+        if !self.role_mut(&r.role)?.revoke(&r.key, &r.range_end) {
             return Err(ApiError::PermissionNotGranted);
         }
         self.role_changed(&r.role)

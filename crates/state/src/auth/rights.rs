@@ -4,14 +4,15 @@
 //! user in the header of the entry, and on the callers' threads, on a published view.
 
 use super::key_ranges::KeyRanges;
-use super::{Auth, ROOT};
+use super::{Auth, Grants, ROOT};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 use tenet_base::key_head::{HEAD_BYTES, head};
 use tenet_proto::ApiError;
+use tenet_proto::authpb::User;
 use tenet_proto::authpb::permission::Type;
-use tenet_proto::authpb::{Role, User};
 use tenet_proto::etcdserverpb::InternalRaftRequest;
 
 /// The user of a request, and the auth revision at which it proved its identity. The default is a
@@ -60,37 +61,54 @@ impl Authorized {
 }
 
 /// The united permissions of a user's roles.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Debug)]
 pub(super) struct Rights {
     is_root: bool,
-    read: KeyRanges,
-    write: KeyRanges,
+    roles: Vec<Grants>,
+    /// What may be read and what may be written. Built by the first check, not after each of many grants.
+    ranges: OnceLock<[KeyRanges; 2]>,
+}
+
+impl PartialEq for Rights {
+    fn eq(&self, other: &Rights) -> bool {
+        (self.is_root, &self.roles) == (other.is_root, &other.roles)
+    }
 }
 
 impl Rights {
-    pub(super) fn of(user: &User, roles: &BTreeMap<String, Role>) -> Self {
-        let mut rights = Rights {
+    pub(super) fn of(user: &User, roles: &BTreeMap<Arc<str>, Grants>) -> Self {
+        let held = user
+            .roles
+            .iter()
+            .filter_map(|role| roles.get(role.as_str()));
+        Rights {
             is_root: user.roles.iter().any(|role| role == ROOT),
-            ..Rights::default()
-        };
-        let permissions = user.roles.iter().filter_map(|role| roles.get(role));
-        for permission in permissions.flat_map(|role| &role.key_permission) {
-            let (key, end) = (&permission.key, &permission.range_end);
-            if matches!(permission.perm_type(), Type::Read | Type::Readwrite) {
-                rights.read.insert(key, end);
-            }
-            if matches!(permission.perm_type(), Type::Write | Type::Readwrite) {
-                rights.write.insert(key, end);
+            roles: held.cloned().collect(),
+            ranges: OnceLock::new(),
+        }
+    }
+
+    #[inline]
+    fn ranges(&self, access: Access) -> &KeyRanges {
+        let united = || [Type::Read, Type::Write].map(|kind| self.united(kind));
+        &self.ranges.get_or_init(united)[usize::from(access == Access::Write)]
+    }
+
+    fn united(&self, kind: Type) -> KeyRanges {
+        let mut ranges = KeyRanges::default();
+        for permission in self.roles.iter().flat_map(Grants::iter) {
+            if [kind, Type::Readwrite].contains(&permission.perm_type()) {
+                ranges.insert(&permission.key, &permission.range_end);
             }
         }
-        rights
+        ranges
     }
 }
 
 /// The rights of all users, sorted by the first bytes of their names as a number, then by length and
 /// text. Every request searches it, and numbers are compared without a call or a second load.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct RightsByUser(Vec<(u64, String, Rights)>);
+pub(super) struct RightsByUser(Vec<(u64, Arc<str>, Arc<Rights>)>);
 
 impl RightsByUser {
     #[inline]
@@ -100,7 +118,7 @@ impl RightsByUser {
             let by_head = head.cmp(&wanted).then(own.len().cmp(&name.len()));
             by_head.then_with(|| match name.len() {
                 ..=HEAD_BYTES => Ordering::Equal,
-                _ => own.as_str().cmp(name),
+                _ => (**own).cmp(name),
             })
         })
     }
@@ -110,10 +128,13 @@ impl RightsByUser {
         Some(&self.0[self.place(name).ok()?].2)
     }
 
-    pub(super) fn insert(&mut self, name: String, rights: Rights) {
-        match self.place(&name) {
+    pub(super) fn insert(&mut self, name: &Arc<str>, rights: Rights) {
+        let rights = Arc::new(rights);
+        match self.place(name) {
             Ok(at) => self.0[at].2 = rights,
-            Err(at) => self.0.insert(at, (head(name.as_bytes()), name, rights)),
+            Err(at) => self
+                .0
+                .insert(at, (head(name.as_bytes()), Arc::clone(name), rights)),
         }
     }
 
@@ -184,11 +205,7 @@ impl Auth {
         }
         let rights = self.rights.get(who.user);
         let rights = rights.ok_or(ApiError::PermissionDenied)?;
-        let ranges = match access {
-            Access::Read => &rights.read,
-            Access::Write => &rights.write,
-        };
-        if rights.is_root || is_covered(ranges) {
+        if rights.is_root || is_covered(rights.ranges(access)) {
             Ok(Authorized(()))
         } else {
             Err(ApiError::PermissionDenied)
@@ -247,9 +264,9 @@ mod tests {
                 assert!(all.get(name).is_none(), "{name:?}");
                 let rights = Rights {
                     is_root: name == root,
-                    ..Rights::default()
+                    ..Rights::of(&User::default(), &BTreeMap::new())
                 };
-                all.insert(name.to_owned(), rights);
+                all.insert(&name.into(), rights);
             }
             for name in names {
                 assert_eq!(

@@ -87,7 +87,7 @@ fn permissions_of_a_role_are_in_the_order_of_etcd() {
         for step in &steps {
             apply(&mut auth, &role, *step);
         }
-        let permissions = auth.roles[&role].key_permission.iter();
+        let permissions = auth.role(&role).unwrap().iter();
         let actual: Vec<Step> = permissions
             .map(|held| (held.perm_type, held.key[0], held.range_end[0]))
             .collect();

@@ -371,7 +371,9 @@ impl Machine {
         if response.has_placeholders() {
             assert!(index.get() % 2 == 1, "`apply` has left placeholders");
             let view = &self.0.views().load().kv;
-            response.read_placeholders(view, ReadMode::Cached).unwrap();
+            response
+                .read_placeholders(view, ReadMode::Blocking)
+                .unwrap();
         }
         Ok(response)
     }

@@ -6,7 +6,6 @@
 use super::connection::Link;
 use super::exchange::{Exchange, open, race};
 use super::head::Head;
-use super::long::Wrapping;
 use super::sides::{Incoming, Outgoing};
 use super::{keep_alive, watch};
 use futures_util::future::Either;
@@ -14,9 +13,9 @@ use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use tenet_api::{
-    Backend, Front, KvDeleteRange, KvPut, KvRange, KvRangeStream, KvTxn, Messages, Method,
-    RangeAnswer, RangeChunks as _, ServerStream, Status, Unary, VisitServerStream, VisitUnary,
-    visit_server_stream, visit_unary,
+    Answer, Backend, Budget, Call, Front, KvDeleteRange, KvPut, KvRange, KvRangeStream, KvTxn,
+    Messages, Method, Opened, RangeAnswer, RangeChunks as _, Rpc, ServerStream, Status, Unary,
+    VisitServerStream, VisitUnary, visit_server_stream, visit_unary,
 };
 use tenet_http2::{RequestBody, Responder};
 
@@ -40,13 +39,44 @@ pub(crate) async fn run<B: Backend, I: Incoming, O: Outgoing>(
     match exchange.call.method {
         Method::KvPut => exchange.unary::<KvPut, B>(front).await,
         Method::KvRange => exchange.range(front).await,
-        Method::KvTxn => exchange.unary::<KvTxn, B>(front).await,
-        Method::KvDeleteRange => exchange.unary::<KvDeleteRange, B>(front).await,
+        Method::KvTxn => exchange.opened::<KvTxn, B>(front).await,
+        Method::KvDeleteRange => exchange.opened::<KvDeleteRange, B>(front).await,
         // Rare or long-lived calls are boxed, so that the future of a common call stays small.
         Method::KvRangeStream => Box::pin(exchange.range_stream(front)).await,
         Method::WatchWatch => Box::pin(watch::watch(front, exchange)).await,
         Method::LeaseKeepAlive => Box::pin(keep_alive::keep_alive(front, exchange)).await,
         method => any(front, exchange, method).await,
+    }
+}
+
+/// A unary method, other than Range, whose response can have many key-values.
+trait Opens: Rpc {
+    fn open<B: Backend>(
+        backend: &B,
+        call: &Call,
+        request: Self::Request,
+    ) -> impl Answer<Opened<Self::Response>>;
+}
+
+impl Opens for KvTxn {
+    #[inline]
+    fn open<B: Backend>(
+        backend: &B,
+        call: &Call,
+        request: Self::Request,
+    ) -> impl Answer<Opened<Self::Response>> {
+        backend.open_txn(call, request)
+    }
+}
+
+impl Opens for KvDeleteRange {
+    #[inline]
+    fn open<B: Backend>(
+        backend: &B,
+        call: &Call,
+        request: Self::Request,
+    ) -> impl Answer<Opened<Self::Response>> {
+        backend.open_delete_range(call, request)
     }
 }
 
@@ -97,7 +127,27 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             let work = pin!(front.run::<M>(&self.call, request));
             race(&mut self.outbound, self.call.deadline, work).await
         };
-        self.answer::<M>(result.flatten()).await;
+        self.answer::<M>(front.budget(), result.flatten()).await;
+    }
+
+    async fn opened<M: Opens, B: Backend>(&mut self, front: &Front<B>) {
+        let Some(request) = self.receive::<M, B>(front).await else {
+            return;
+        };
+        let opened = {
+            let work = pin!(M::open(front.backend(), &self.call, request));
+            race(&mut self.outbound, self.call.deadline, work).await
+        };
+        let answer = match opened.flatten() {
+            Ok(Opened::Whole(response)) => {
+                Either::Left(self.answer::<M>(front.budget(), Ok(response)))
+            }
+            Ok(Opened::Long(header, pieces)) => {
+                Either::Right(Box::pin(self.answer_pieces(front.budget(), header, pieces)))
+            }
+            Err(status) => return self.fail(&status),
+        };
+        answer.await;
     }
 
     async fn range<B: Backend>(&mut self, front: &Front<B>) {
@@ -109,9 +159,13 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             race(&mut self.outbound, self.call.deadline, work).await
         };
         let answer = match opened.flatten() {
-            Ok(RangeAnswer::Whole(response)) => Either::Left(self.answer::<KvRange>(Ok(response))),
+            Ok(RangeAnswer::Whole(response)) => {
+                Either::Left(self.answer::<KvRange>(front.budget(), Ok(response)))
+            }
             // Boxed, so that the future of a common call stays small.
-            Ok(RangeAnswer::Long(response)) => Either::Right(Box::pin(self.answer_long(response))),
+            Ok(RangeAnswer::Long(response)) => {
+                Either::Right(Box::pin(self.answer_long(front.budget(), response)))
+            }
             Err(status) => return self.fail(&status),
         };
         answer.await;
@@ -132,7 +186,7 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
         };
         loop {
             let sent = match self.race(pin!(chunks.next())).await {
-                Ok(Some(Ok(chunk))) => self.send_long(chunk, Wrapping::Streamed).await,
+                Ok(Some(Ok(chunk))) => self.send_chunk(front.budget(), chunk).await,
                 Ok(Some(Err(status))) | Err(status) => Err(status),
                 Ok(None) => return self.finish(&Status::OK),
             };
@@ -152,23 +206,27 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             race(&mut self.outbound, self.call.deadline, work).await
         };
         match opened.flatten() {
-            Ok(messages) => self.send_all(messages).await,
+            Ok(messages) => self.send_all(front.budget(), messages).await,
             Err(status) => self.finish(&status),
         }
     }
 
-    async fn send_all<T: prost::Message, S: Messages<T>>(&mut self, mut messages: S) {
+    async fn send_all<T: prost::Message, S: Messages<T>>(
+        &mut self,
+        budget: &Budget,
+        mut messages: S,
+    ) {
         let mut turn_bytes = 0;
         loop {
             let sent = match self.race(pin!(messages.next())).await {
-                Ok(Some(Ok(message))) => self.send(message).await,
+                Ok(Some(Ok(message))) => self.send(budget, message).await,
                 Ok(Some(Err(status))) | Err(status) => return self.finish(&status),
                 Ok(None) => return self.finish(&Status::OK),
             };
-            let Ok(len) = sent else {
-                return;
-            };
-            turn_bytes += len;
+            match sent {
+                Ok(len) => turn_bytes += len,
+                Err(status) => return self.finish(&status),
+            }
             // Yield, so that a fast client does not block other calls of the connection.
             if turn_bytes >= S::TURN_BYTES {
                 turn_bytes = 0;

@@ -11,6 +11,7 @@
 //! nothing is read for a session that takes no requests.
 
 use super::exchange::Exchange;
+use super::long::holding::Holding;
 use super::outbox::Outbox;
 use super::sides::{Incoming, Outgoing, Received};
 use prost::Message;
@@ -18,7 +19,7 @@ use std::future::Future;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use tenet_api::{Backend, Call, Front, LeaderLoss, Record, Status};
+use tenet_api::{Backend, Budget, Call, Front, LeaderLoss, Pieces, Record, Status};
 use tenet_base::limits;
 use tenet_proto::Code;
 use tokio::time::{Sleep, sleep_until};
@@ -31,6 +32,11 @@ pub(super) trait Session {
     /// Whether [`Session::receive`] may be called. If not, flow control stops the client. It may
     /// become true again only while [`Session::poll`] runs.
     fn takes_requests(&self) -> bool;
+
+    /// The memory of the responses that it has made and that are not sent, also those in the outbox.
+    fn held_bytes(&self) -> usize {
+        0
+    }
 
     /// Handles a message of the client.
     fn receive(&mut self, request: Self::Request);
@@ -62,9 +68,37 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             ended: None,
             timer: self.call.deadline.map(|at| Box::pin(sleep_until(at))),
             leader_loss: self.leader_loss(front),
+            holding: Holding::default(),
         };
-        let status = poll_fn(|cx| driver.poll(self, cx)).await;
+        let budget = front.budget();
+        let status = loop {
+            let long = poll_fn(|cx| match driver.poll(self, budget, cx) {
+                Poll::Ready(status) => Poll::Ready(Err(status)),
+                Poll::Pending => driver
+                    .outbox
+                    .take_long()
+                    .map_or(Poll::Pending, |long| Poll::Ready(Ok(long))),
+            });
+            let sent = match long.await {
+                Ok(long) => Box::pin(self.send_messages(budget, long)).await,
+                Err(status) => Err(status),
+            };
+            if let Err(status) = sent {
+                break status;
+            }
+        };
         self.finish(&status);
+    }
+
+    async fn send_messages(
+        &mut self,
+        budget: &Budget,
+        long: Vec<Box<dyn Pieces>>,
+    ) -> Result<(), Status> {
+        for mut pieces in long {
+            self.send_message(budget, &mut *pieces).await?;
+        }
+        Ok(())
     }
 }
 
@@ -77,6 +111,7 @@ struct SessionDriver<S> {
     ended: Option<Status>,
     timer: Option<Pin<Box<Sleep>>>,
     leader_loss: Option<LeaderLoss>,
+    holding: Holding,
 }
 
 impl<S: Session> SessionDriver<S> {
@@ -84,6 +119,7 @@ impl<S: Session> SessionDriver<S> {
     fn poll<I: Incoming, O: Outgoing>(
         &mut self,
         exchange: &mut Exchange<'_, I, O>,
+        budget: &Budget,
         cx: &mut Context<'_>,
     ) -> Poll<Status> {
         if let Some(status) = self.poll_outside(exchange, cx) {
@@ -96,6 +132,7 @@ impl<S: Session> SessionDriver<S> {
         // A session that was not polled for lack of room is polled after sending.
         let held = !self.outbox.has_room();
         let mut more = false;
+        self.outbox.is_frugal = budget.is_used_up();
         for _ in 0..limits::STREAM_TURN_MESSAGES {
             let took = match self.take_request(exchange, cx) {
                 Ok(took) => took,
@@ -111,15 +148,23 @@ impl<S: Session> SessionDriver<S> {
                 break;
             }
         }
+        let before = self.outbox.unsent_bytes();
         match self.outbox.poll_send(&mut exchange.outbound, cx) {
             Poll::Ready(Err(_)) => return Poll::Ready(Status::CANCELED),
             Poll::Ready(Ok(())) => {
+                self.holding.release();
                 if let Some(status) = self.ended.take() {
                     return Poll::Ready(status);
                 }
                 more |= held;
             }
-            Poll::Pending => {}
+            Poll::Pending => {
+                let unsent = self.outbox.unsent_bytes();
+                let held = (unsent.max(self.session.held_bytes()), unsent < before);
+                if let Err(status) = self.holding.wait(budget, held, cx) {
+                    return Poll::Ready(status);
+                }
+            }
         }
         if more {
             // Other calls run first.

@@ -10,7 +10,7 @@ use super::frames;
 use super::head::{CallMetadata, Encoding, Head};
 use super::inbound::Inbound;
 use super::outbound::Outbound;
-use super::sides::{Gone, Incoming, Outgoing, Received};
+use super::sides::{Incoming, Outgoing, Received};
 use bytes::Bytes;
 use prost::Message;
 use std::future::{Future, poll_fn};
@@ -19,9 +19,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tenet_api::{
-    Backend, Call, Caller, Front, Kind, LeaderLoss, Method, Origin, Record, Rpc, Status, Steps,
+    Backend, Budget, Call, Caller, Front, Kind, LeaderLoss, Method, Origin, Record, Rpc, Status,
+    Steps,
 };
-use tenet_base::limits::DEADLINE_MARGIN_MS;
+use tenet_base::limits::{DEADLINE_MARGIN_MS, STREAM_QUEUED_BYTES_MAX};
 use tenet_http2::{RequestBody, Responder};
 use tenet_proto::Code;
 use tokio::time::{Instant, sleep_until};
@@ -92,7 +93,7 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
         }
     }
 
-    fn is_unary(&self) -> bool {
+    pub(super) fn is_unary(&self) -> bool {
         self.call.method.description().kind == Kind::Unary
     }
 
@@ -196,15 +197,15 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
     /// only bytes.
     pub(super) fn answer<M: Rpc>(
         &mut self,
+        budget: &Budget,
         result: Result<M::Response, Status>,
     ) -> impl Future<Output = ()> {
         let response = result.inspect_err(|status| self.fail(status)).ok();
         let framed = response.and_then(|response| self.frame_response::<M>(&response));
         async move {
-            if let Some(framed) = framed
-                && self.outbound.send(framed).await.is_ok()
-            {
-                self.outbound.finish(&Status::OK);
+            if let Some(framed) = framed {
+                let sent = self.send_whole(budget, framed).await;
+                self.outbound.finish(&sent.err().unwrap_or(Status::OK));
             }
         }
     }
@@ -231,12 +232,29 @@ impl<'a, I: Incoming, O: Outgoing> Exchange<'a, I, O> {
     }
 
     /// Sends one message of a streamed response, and returns its length.
-    pub(super) async fn send(&mut self, message: impl Message) -> Result<usize, Gone> {
+    pub(super) async fn send(
+        &mut self,
+        budget: &Budget,
+        message: impl Message,
+    ) -> Result<usize, Status> {
         let len = message.encoded_len();
         self.record.sent(1, len as u64);
         let framed = self.frame(&message, len);
         drop(message);
-        self.outbound.send(framed).await.map(|()| len)
+        self.send_whole(budget, framed).await.map(|()| len)
+    }
+
+    /// A short message is queued, and then the connection is charged for it.
+    #[inline]
+    async fn send_whole(&mut self, budget: &Budget, framed: Bytes) -> Result<(), Status> {
+        match framed.len() <= STREAM_QUEUED_BYTES_MAX {
+            true => self
+                .outbound
+                .send(framed)
+                .await
+                .map_err(|_| Status::CANCELED),
+            false => Box::pin(self.send_framed(budget, framed)).await,
+        }
     }
 
     fn frame(&self, message: &impl Message, len: usize) -> Bytes {

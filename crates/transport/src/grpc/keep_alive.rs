@@ -66,6 +66,11 @@ where
         self.waiting.len() < limits::LEASE_RENEWALS_TOGETHER_MAX
     }
 
+    fn held_bytes(&self) -> usize {
+        self.waiting.capacity() * size_of::<LeaseKeepAliveRequest>()
+            + self.renewed.capacity() * size_of::<LeaseKeepAliveResponse>()
+    }
+
     fn receive(&mut self, request: LeaseKeepAliveRequest) {
         self.waiting.push(request);
     }

@@ -88,8 +88,8 @@ impl Outgoing for Outbound {
             Some(content_type) => trailers::after(headers(StatusCode::OK, &content_type), status),
             None => trailers::alone(status),
         };
-        // After its deadline a client need not read on to get the status.
-        match *status == Status::DEADLINE {
+        // After its deadline a client need not read on to get the status. What it has not read is freed.
+        match *status == Status::DEADLINE || *status == Status::UNREAD {
             true => self.responder.break_off_with(fields),
             false => self.responder.end_with(fields),
         }

@@ -12,18 +12,23 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
 use std::collections::VecDeque;
 use std::task::{Context, Poll, ready};
+use tenet_api::Pieces;
 use tenet_base::limits;
 
 /// Shared parts up to this size are copied, which costs less than a separate frame.
 const COPIED_BYTES_MAX: usize = 2 * 1024;
 
 /// The send buffer.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct Outbox {
     gzip: bool,
     gathered: BytesMut,
     /// Parts that are being sent, in order.
     parts: VecDeque<Bytes>,
+    /// Messages that follow the parts, and are read while they are sent.
+    long: Vec<Box<dyn Pieces>>,
+    /// Whether the memory for responses is used up.
+    pub(super) is_frugal: bool,
     /// The number of added messages, and their bytes, that are not counted in metrics yet.
     added: (u64, u64),
 }
@@ -38,7 +43,23 @@ impl Outbox {
 
     /// Whether another message may be added in this turn. Must be checked before each message.
     pub(super) fn has_room(&self) -> bool {
-        self.parts.is_empty() && self.gathered.len() < limits::STREAM_TURN_BYTES
+        self.parts.is_empty()
+            && self.gathered.len() < limits::STREAM_TURN_BYTES
+            && self.long.is_empty()
+    }
+
+    /// Adds long messages.
+    pub(super) fn long(&mut self, messages: Vec<Box<dyn Pieces>>) {
+        self.long = messages;
+    }
+
+    /// Takes the long messages, once all before them are sent.
+    pub(super) fn take_long(&mut self) -> Option<Vec<Box<dyn Pieces>>> {
+        (!self.long.is_empty() && self.unsent_bytes() == 0).then(|| std::mem::take(&mut self.long))
+    }
+
+    pub(super) fn unsent_bytes(&self) -> usize {
+        self.gathered.len() + self.parts.iter().map(Bytes::len).sum::<usize>()
     }
 
     /// Adds a message.

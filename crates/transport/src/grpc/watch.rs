@@ -25,6 +25,7 @@ pub(super) async fn watch<B: Backend, I: Incoming, O: Outgoing>(
         stream: PolledWatches::new(front.backend().watch(call)),
         audited: record.audit_watches(call, front.backend()),
         ready: VecDeque::new(),
+        pulled_bytes: 0,
     };
     exchange.run_session(front, open).await;
 }
@@ -34,6 +35,8 @@ struct Watches<S> {
     audited: Option<AuditedWatches>,
     /// Responses that wait for room in the outbox.
     ready: VecDeque<Parted>,
+    /// The size of the responses that were pulled last.
+    pulled_bytes: usize,
 }
 
 impl<S: WatchStream> Session for Watches<S> {
@@ -41,6 +44,10 @@ impl<S: WatchStream> Session for Watches<S> {
 
     fn takes_requests(&self) -> bool {
         self.stream.takes_requests()
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.pulled_bytes
     }
 
     fn receive(&mut self, request: WatchRequest) {
@@ -72,6 +79,11 @@ impl<S: WatchStream> Session for Watches<S> {
             if !more {
                 return Poll::Pending;
             }
+            out.long(self.stream.take_long());
+            if !out.has_room() {
+                break;
+            }
+            self.stream.set_frugal(out.is_frugal);
             more = match self
                 .stream
                 .pull_parted(cx, limits::STREAM_TURN_BYTES, &mut self.ready)
@@ -79,6 +91,7 @@ impl<S: WatchStream> Session for Watches<S> {
                 Ok(more) => more,
                 Err(error) => return Poll::Ready(error.into()),
             };
+            self.pulled_bytes = self.ready.iter().map(Parted::len_bytes).sum();
             if more && self.ready.is_empty() {
                 // The stream has read a part of the history without events. Other calls run before
                 // the next part. After a turn with output the driver wakes the task anyway.
@@ -128,6 +141,7 @@ mod tests {
             audited: None,
             stream: PolledWatches::new(Once(response_bytes)),
             ready: VecDeque::new(),
+            pulled_bytes: 0,
         };
         let mut out = Outbox::new(false);
         watches.poll(&mut Context::from_waker(Waker::noop()), &mut out)

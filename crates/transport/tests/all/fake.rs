@@ -279,21 +279,29 @@ impl LongRange for FakeLong {
     fn without_kvs(&self) -> &pb::RangeResponse {
         &self.without_kvs
     }
+}
 
-    fn kvs_bytes(&self) -> u64 {
+impl tenet_api::Pieces for FakeLong {
+    fn len_bytes(&self) -> u64 {
         self.kvs_bytes
     }
 
-    async fn next(&mut self, _bytes_max: usize) -> Result<Bytes, Status> {
-        let Some(kv) = self.kvs.next() else {
-            return Ok(Bytes::new());
-        };
-        if self.readable == 0 {
-            return Err(ApiError::Corrupt.into());
-        }
-        self.readable -= 1;
-        tokio::task::yield_now().await;
-        Ok(as_field(&kv))
+    fn held_bytes(&self) -> usize {
+        0
+    }
+
+    fn next(&mut self, _bytes_max: usize) -> tenet_api::NextPiece<'_> {
+        Box::pin(async {
+            let Some(kv) = self.kvs.next() else {
+                return Ok(Bytes::new());
+            };
+            if self.readable == 0 {
+                return Err(ApiError::Corrupt.into());
+            }
+            self.readable -= 1;
+            tokio::task::yield_now().await;
+            Ok(as_field(&kv))
+        })
     }
 }
 

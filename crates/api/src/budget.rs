@@ -1,0 +1,199 @@
+//! The one account of the memory that responses hold while they wait for their clients.
+//!
+//! A call or a connection that cannot send takes a [`Hold`] for what it keeps meanwhile. Nobody ever waits for
+//! the budget. Instead:
+//!
+//! 1. While it is used up, responses keep nothing that can be read again from the store.
+//! 2. Other responses can still exceed it. Then the holds whose clients have not read for the longest time are
+//!    evicted, which ends their calls.
+
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::Waker;
+use std::time::Duration;
+use tenet_base::limits::READ_BYTES_MAX;
+use tokio::time::Instant;
+
+/// Held bytes above which a hold is evicted, and for how long its client must have read nothing.
+const EVICTIONS: [(usize, Duration); 2] = [
+    (2 * READ_BYTES_MAX, Duration::from_secs(2)),
+    (3 * READ_BYTES_MAX, Duration::from_millis(250)),
+];
+
+/// The budget of a server. A clone is another handle to it.
+#[derive(Clone, Debug, Default)]
+pub struct Budget(Arc<Account>);
+
+#[derive(Debug, Default)]
+struct Account {
+    /// The sum of all holds. Changed only under the lock.
+    held_bytes: AtomicUsize,
+    evicted: AtomicUsize,
+    holds: Mutex<Holds>,
+}
+
+#[derive(Debug, Default)]
+struct Holds {
+    /// By their numbers, so the oldest is the first.
+    all: BTreeMap<u64, Held>,
+    last_number: u64,
+}
+
+#[derive(Debug)]
+struct Held {
+    bytes: usize,
+    since: Instant,
+    waker: Waker,
+}
+
+impl Budget {
+    /// Whether responses should keep as little as they can.
+    #[inline]
+    #[must_use]
+    pub fn is_used_up(&self) -> bool {
+        self.held_bytes() >= READ_BYTES_MAX
+    }
+
+    /// The sum of all holds.
+    #[inline]
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.0.held_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The number of holds that were evicted since the start.
+    #[must_use]
+    pub fn evicted(&self) -> usize {
+        self.0.evicted.load(Ordering::Relaxed)
+    }
+
+    /// Charges bytes for a client that has read until now. `waker` is woken if the hold is evicted.
+    #[must_use]
+    pub fn hold(&self, bytes: usize, waker: &Waker) -> Hold {
+        let mut holds = self.0.holds.lock();
+        holds.last_number += 1;
+        let (number, since, waker) = (holds.last_number, Instant::now(), waker.clone());
+        holds.all.insert(
+            number,
+            Held {
+                bytes,
+                since,
+                waker,
+            },
+        );
+        self.0.held_bytes.fetch_add(bytes, Ordering::Relaxed);
+        drop(holds);
+        self.0.evict();
+        Hold {
+            account: Arc::clone(&self.0),
+            number,
+        }
+    }
+}
+
+impl Account {
+    fn evict(&self) {
+        let held_bytes = || self.held_bytes.load(Ordering::Relaxed);
+        while held_bytes() > EVICTIONS[0].0 {
+            let mut holds = self.holds.lock();
+            let is_due = |held: &Held| {
+                let stalled = held.since.elapsed();
+                (EVICTIONS.iter()).any(|(bytes, time)| held_bytes() > *bytes && stalled >= *time)
+            };
+            let Some(oldest) = holds
+                .all
+                .first_entry()
+                .filter(|oldest| is_due(oldest.get()))
+            else {
+                return;
+            };
+            let oldest = oldest.remove();
+            self.held_bytes.fetch_sub(oldest.bytes, Ordering::Relaxed);
+            drop(holds);
+            self.evicted.fetch_add(1, Ordering::Relaxed);
+            oldest.waker.wake();
+        }
+    }
+}
+
+/// A part of the budget, released when dropped. Once its client has read, it is replaced by a new one.
+#[derive(Debug)]
+pub struct Hold {
+    account: Arc<Account>,
+    number: u64,
+}
+
+impl Hold {
+    /// Changes the bytes, although the client has not read. Returns false if the hold was evicted: then its
+    /// owner has to free them.
+    #[must_use]
+    pub fn renew(&self, bytes: usize) -> bool {
+        let mut holds = self.account.holds.lock();
+        let Some(held) = holds.all.get_mut(&self.number) else {
+            return false;
+        };
+        let before = std::mem::replace(&mut held.bytes, bytes);
+        // The difference wraps if it is negative.
+        (self.account.held_bytes).fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        drop(holds);
+        if bytes > before {
+            self.account.evict();
+        }
+        true
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        let mut holds = self.account.holds.lock();
+        let held = holds.all.remove(&self.number);
+        let bytes = held.as_ref().map_or(0, |held| held.bytes);
+        self.account.held_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        // The waker may be the last reference to a task.
+        drop(holds);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PART: usize = READ_BYTES_MAX / 2;
+
+    fn holds(budget: &Budget, count: usize) -> Vec<Hold> {
+        Vec::from_iter((0..count).map(|_| budget.hold(PART, Waker::noop())))
+    }
+
+    fn kept(holds: &[Hold]) -> Vec<bool> {
+        holds.iter().map(|hold| hold.renew(PART)).collect()
+    }
+
+    #[test]
+    fn a_hold_counts_until_it_is_dropped() {
+        let budget = Budget::default();
+        let mut both = holds(&budget, 2);
+        assert!(budget.is_used_up());
+        assert!(both[0].renew(1));
+        assert_eq!(budget.held_bytes(), PART + 1);
+        both.clear();
+        assert_eq!(budget.held_bytes(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_longest_stalled_are_evicted_and_sooner_the_more_is_held() {
+        let budget = Budget::default();
+        let old = holds(&budget, 7);
+        assert_eq!(kept(&old), [true; 7], "all have just read");
+        tokio::time::advance(EVICTIONS[1].1).await;
+        let mut new = holds(&budget, 1);
+        assert_eq!(kept(&old), [false, false, true, true, true, true, true]);
+        tokio::time::advance(EVICTIONS[0].1).await;
+        new.extend(holds(&budget, 1));
+        assert_eq!(kept(&old), [false, false, false, false, false, true, true]);
+        assert_eq!((kept(&new), budget.evicted()), (vec![true; 2], 5));
+        drop((old, new));
+        assert_eq!(budget.held_bytes(), 0);
+    }
+}
