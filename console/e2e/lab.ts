@@ -5,6 +5,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { faultsOf, launch, TENET } from "./browser.ts";
 
 export interface Lab {
@@ -54,6 +55,53 @@ export async function openPage(lab: Lab, hash = "", options: BrowserContextOptio
   const faults = faultsOf(page, lab.url);
   await page.goto(lab.url + hash);
   return { page, faults };
+}
+
+export type Open = (hash?: string, options?: BrowserContextOptions) => Promise<Page>;
+
+/**
+ * Gives a file a lab, and a function that opens its page. Time moves only when a test moves it, since
+ * the page has no motion. Any fault of a page fails its test.
+ */
+export function useLab(): Open {
+  let lab: Lab;
+  const faults: string[][] = [];
+  beforeAll(async () => void (lab = await startLab()));
+  afterEach(async () => {
+    for (const context of lab.browser.contexts()) await context.close();
+    expect(faults.splice(0).flat()).toEqual([]);
+  });
+  afterAll(() => lab.end());
+  return async (hash, options) => {
+    const opened = await openPage(lab, hash, { reducedMotion: "reduce", ...options });
+    faults.push(opened.faults);
+    await opened.page.locator("[data-now]").waitFor();
+    return opened.page;
+  };
+}
+
+/** A healthy cluster without a lesson, paused. */
+export const QUIET = "#n=3&seed=1&at=500&end=4000";
+
+export const member = (id: number) => `[data-member="${id}"]`;
+export const button = (id: number) => `${member(id)} [role=button]`;
+export const now = (page: Page) => numberOf(page, "[data-now]", "data-now");
+
+/** Follows a link in a page that is open, and waits until its moment is shown. */
+export async function follow(page: Page, hash: string) {
+  const answered = page.waitForResponse("**/api/run");
+  await page.evaluate((hash) => (location.hash = hash), hash);
+  await answered;
+  const at_us = Math.round(1000 * Number(new URLSearchParams(hash.slice(1)).get("at")));
+  await page.locator(`[data-now="${at_us}"]`).waitFor();
+}
+
+/** Holds back the page's requests for runs until the returned function is called. */
+export async function holdRuns(page: Page): Promise<() => void> {
+  let release = () => {};
+  const released = new Promise<void>((resolve) => (release = resolve));
+  await page.route("**/api/run", (route) => released.then(() => route.continue()));
+  return release;
 }
 
 export async function numberOf(page: Page, selector: string, name: string): Promise<number> {

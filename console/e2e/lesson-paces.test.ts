@@ -2,7 +2,7 @@
 // server but no browser, and its times are virtual: a failure repeats.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { lessons, reached, type Lesson } from "../src/lab/lessons/index.ts";
+import { lessons, markAt, marks, type Lesson } from "../src/lab/lessons/index.ts";
 import { FIRST, toLink } from "../src/lab/link.ts";
 import { Run } from "../src/lab/run.ts";
 import type { Input, Trace } from "../src/lab/trace.ts";
@@ -44,11 +44,11 @@ async function stuckAt(lesson: Lesson, reader: number): Promise<string | null> {
   const hesitation_ms = HESITATIONS_MS[reader % HESITATIONS_MS.length]!;
   let input: Input = { ...FIRST, ...lesson.input, end_ms: hesitation_ms + STEP_MS_MAX };
   let run = await play(input);
-  let places = reached(run, lesson);
+  let found = marks(run, lesson);
   let [taken, shown, click_ms] = ["", "", 0];
   for (let now_ms = 0; now_ms < input.end_ms; now_ms++) {
     const count = run.countAt(now_ms * 1000);
-    const done = places.filter((place) => place <= count).length;
+    const { done } = markAt(found, count);
     const step = lesson.steps[done];
     if (!step) return null;
     const offer = step.offer?.(run.states[count]!);
@@ -63,9 +63,9 @@ async function stuckAt(lesson: Lesson, reader: number): Promise<string | null> {
     const end_ms = now_ms + hesitation_ms + STEP_MS_MAX;
     input = { ...input, actions: [...input.actions, ...actions], end_ms };
     run = await play(input, run);
-    places = reached(run, lesson);
+    found = marks(run, lesson);
   }
-  return toLink({ input, at_ms: 0, lesson: lesson.id });
+  return toLink({ input, at_us: 0, lesson: lesson.id });
 }
 
 test.each(lessons.map((lesson) => ({ lesson, title: lesson.title })))("$title", async ({ lesson }) => {

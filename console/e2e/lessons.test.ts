@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { lessons } from "../src/lab/lessons/index.ts";
 import { fromLink } from "../src/lab/link.ts";
-import { askForRun, numberOf, openPage, startLab, type Lab } from "./lab.ts";
+import { askForRun, holdRuns, numberOf, openPage, startLab, type Lab } from "./lab.ts";
 
 /**
  * The time on the lab's clock after which a lesson is stuck; the longest takes 5 s. Real time would not
@@ -17,8 +17,8 @@ const STILL_LOOKS_MAX = 100;
 
 /** With RECORD=1, stores the runs for the lesson tests that need no browser. */
 async function record(id: string, url: string) {
-  const { input, at_ms } = fromLink(new URL(url).hash)!;
-  const answer = await askForRun(lab.url, { ...input, end_ms: Math.ceil(at_ms) });
+  const { input, at_us } = fromLink(new URL(url).hash)!;
+  const answer = await askForRun(lab.url, { ...input, end_ms: Math.ceil(at_us / 1000) });
   writeFileSync(`src/lab/lessons/runs/${id}.json.gz`, gzipSync(await answer.text(), { level: 9 }));
 }
 
@@ -70,9 +70,7 @@ test.each(lessons.map(({ id, title }) => ({ id, title })))("$title", async ({ id
 test("a lesson that is chosen waits for its own cluster", async () => {
   const { page, faults } = await openPage(lab);
   await page.locator("[data-offer]").waitFor();
-  let release = () => {};
-  const released = new Promise<void>((resolve) => (release = resolve));
-  await page.route("**/api/run", (route) => released.then(() => route.continue()));
+  const release = await holdRuns(page);
   const { id } = lessons.find(({ input }) => input.members === 4)!;
   await page.click("[data-lessons]");
   await page.click(`[data-lesson-link="${id}"]`);

@@ -4,16 +4,11 @@
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { audit } from "./browser.ts";
-import { numberOf, openPage, startLab, type Lab } from "./lab.ts";
+import { button, member, now, openPage, QUIET, startLab, type Lab } from "./lab.ts";
 
 let lab: Lab;
 beforeAll(async () => void (lab = await startLab()));
 afterAll(() => lab.end());
-
-const now = (page: Page) => numberOf(page, "[data-now]", "data-now");
-const member = (id: number) => `[data-member="${id}"]`;
-const button = (id: number) => `${member(id)} [role=button]`;
-const QUIET = "#n=3&seed=1&at=500&end=4000";
 
 test("it begins within a second, with a leader, a question and the tool for it", async () => {
   const { page, faults } = await openPage(lab);
@@ -57,7 +52,7 @@ test("a link gives the same moment again", async () => {
   await page.click("[data-play]");
   await page.click("[data-share]");
   const shown = async (page: Page) => [
-    Math.round((await now(page)) / 1000),
+    await now(page),
     await page.locator("table").first().textContent(),
     await page.locator("[data-caption] .text").textContent(),
   ];
@@ -130,6 +125,7 @@ test("everything can be reached with the keyboard", async () => {
   }
   await page.locator(button(1)).focus();
   await page.keyboard.press("p");
+  await page.keyboard.press("Enter");
   await page.keyboard.press("Tab");
   await page.keyboard.press("Tab");
   await page.keyboard.press("Tab");

@@ -23,14 +23,13 @@ export interface Doors {
   help: () => void;
   lessons: () => void;
   search: () => void;
-  select: (member: number) => void;
 }
 
 /** Runs the command of a key. Returns whether the key has one. */
 export function pressed(event: KeyboardEvent, lab: Lab, doors: Doors): boolean {
   if (event.ctrlKey || event.metaKey || event.altKey || typing(event.target)) return false;
   const onControl =
-    event.target instanceof Element && event.target.closest("button, select, [role=tab]") !== null;
+    event.target instanceof Element && event.target.closest("button, [type=checkbox]") !== null;
   const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
   if (!lab.letters && key.length === 1 && key !== " ") return false;
   const move = (direction: 1 | -1) => (event.shiftKey ? lab.tick(direction) : lab.step(direction));
@@ -51,11 +50,11 @@ export function pressed(event: KeyboardEvent, lab: Lab, doors: Doors): boolean {
     "?": doors.help,
     Escape: () => {
       lab.selected = null;
-      lab.sides = null;
+      lab.apart = null;
     },
   };
   if (key === " " && !onControl) lab.playing = !lab.playing;
-  else if (/^[1-7]$/.test(key) && lab.state?.nodes[Number(key)]) doors.select(Number(key));
+  else if (/^[1-7]$/.test(key) && lab.state?.nodes[Number(key)]) lab.choose(Number(key));
   else if (Object.hasOwn(deeds, key)) deeds[key]!();
   else return false;
   return true;

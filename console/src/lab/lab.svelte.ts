@@ -5,7 +5,7 @@
 import { Refused, run as ask } from "./api.ts";
 import { FIRST, toLink } from "./link.ts";
 import { virtualMsPerSecond } from "./pace.ts";
-import { linkState } from "./quorum.ts";
+import { ids, linkState } from "./quorum.ts";
 import { Run } from "./run.ts";
 import type { Deed, Input, State } from "./trace.ts";
 
@@ -31,8 +31,8 @@ export class Lab {
   selected = $state.raw<Selection>(null);
   notice = $state.raw<Notice | null>(null);
   past = $state.raw<{ input: Input; now_us: number }[]>([]);
-  /** The two sides of a partition while it is drawn. */
-  sides = $state.raw<[number[], number[]] | null>(null);
+  /** While a partition is drawn, the members that were chosen for one side. */
+  apart = $state.raw<number[] | null>(null);
   /** Whether letters and digits are shortcuts, which can disturb dictation and screen readers. */
   letters = $state(true);
   /** Whether the picture jumps from event to event instead of moving. */
@@ -45,6 +45,13 @@ export class Lab {
   state = $derived<State | null>(this.run?.states[this.count] ?? null);
   end_us = $derived(this.run?.trace.end_us ?? 0);
 
+  /** The sides of the partition that is drawn, once both have a member. */
+  sides = $derived.by(() => {
+    const members = this.state ? ids(this.state) : [];
+    const sides = [true, false].map((chosen) => members.filter((id) => this.apart?.includes(id) === chosen));
+    return sides.every((side) => side.length > 0) ? sides : null;
+  });
+
   /** A value that was not written yet. A healthy cluster begins with two values. */
   fresh = $derived(String((this.state?.clients.length ?? 0) + (this.input.start === "healthy" ? 3 : 1)));
 
@@ -55,9 +62,15 @@ export class Lab {
   #rate = 0;
   #pause_ms = 0;
 
-  /** Shows another input, after earlier requests have completed. Calls `shown` then, also after a retry. */
+  /** Shows another scenario, which `undo` cannot leave. Calls `shown` then, also after a retry. */
   open(input: Input, now_us: number, shown?: () => void): Promise<boolean> {
-    return this.#next(() => this.#open(input, now_us, 0, shown));
+    return this.#next(() =>
+      this.#show(input, now_us, 0, () => {
+        this.past = [];
+        this.selected = this.apart = null;
+        shown?.();
+      }),
+    );
   }
 
   /** Runs steps one after the other, since each depends on the state after the last. */
@@ -69,15 +82,13 @@ export class Lab {
 
   /** Shows another input. If the server rejects it, the last one stays. The new run is known to be
    * equal to the last one up to `same_until_us`. */
-  async #open(input: Input, now_us: number, same_until_us: number, shown?: () => void): Promise<boolean> {
-    const before = { input: this.input, now_us: this.now_us };
-    this.input = input;
-    this.#full = false;
-    const mine = ++this.#asked;
+  async #show(input: Input, now_us: number, same_until_us: number, shown?: () => void): Promise<boolean> {
+    // This drops the response to an extension of the last run.
+    this.#asked++;
     this.#waiting = true;
     try {
       const trace = await ask(input);
-      if (mine !== this.#asked) return true;
+      this.input = input;
       this.run = new Run(trace, same_until_us > 0 ? this.run : null, same_until_us);
       this.now_us = this.seen_us = Math.min(now_us, trace.end_us);
       this.#full = trace.cut_short !== undefined || input.world !== undefined;
@@ -85,13 +96,10 @@ export class Lab {
       shown?.();
       return true;
     } catch (error) {
-      if (mine !== this.#asked) return false;
-      if (this.run) Object.assign(this, before);
-      this.#full = error instanceof Refused;
       this.#complain(error, input, now_us, shown);
       return false;
     } finally {
-      if (mine === this.#asked) this.#waiting = false;
+      this.#waiting = false;
     }
   }
 
@@ -102,7 +110,8 @@ export class Lab {
     } else {
       this.playing = false;
       const rest = this.run ? " What has happened so far can still be played." : "";
-      this.notice = { text: text + rest, retry: () => void this.open(input, now_us, shown) };
+      const retry = () => void this.#next(() => this.#show(input, now_us, 0, shown));
+      this.notice = { text: text + rest, retry };
     }
   }
 
@@ -120,36 +129,37 @@ export class Lab {
     const at_ms = Math.floor(this.now_us / 1000) + 1;
     const kept = this.input.actions.filter((action) => action.at_ms < at_ms);
     const actions = [...kept, ...deeds.map((deed) => ({ at_ms, ...deed }))];
-    const past = { input: this.input, now_us: this.now_us };
-    const done = await this.#open(
-      { ...this.input, actions, end_ms: at_ms + AHEAD_MS },
-      at_ms * 1000,
-      at_ms * 1000,
-    );
-    if (done) this.past = [...this.past, past].slice(-UNDO_MAX);
+    const past = [...this.past, { input: this.input, now_us: this.now_us }].slice(-UNDO_MAX);
+    const input = { ...this.input, actions, end_ms: at_ms + AHEAD_MS };
+    await this.#show(input, at_ms * 1000, at_ms * 1000, () => (this.past = past));
+  }
+
+  /** Selects a member. While a partition is drawn, moves it to the other side instead. */
+  choose(member: number) {
+    if (!this.apart) this.selected = { member };
+    else if (this.apart.includes(member)) this.apart = this.apart.filter((id) => id !== member);
+    else this.apart = [...this.apart, member];
   }
 
   /** Partitions the network into the drawn sides. */
   split() {
-    const sides = this.sides;
-    this.sides = null;
-    if (!sides || sides.some((side) => side.length === 0)) return;
+    const groups = this.sides;
+    if (!groups) return;
+    this.apart = null;
     this.playing = !this.still;
-    void this.act({ do: "partition", groups: sides });
+    void this.act({ do: "partition", groups });
   }
 
-  async undo(): Promise<void> {
-    const last = this.past.at(-1);
-    if (!last) return;
-    this.past = this.past.slice(0, -1);
-    await this.open(last.input, last.now_us);
+  undo(): Promise<void> {
+    return this.#next(async () => {
+      const [last, past] = [this.past.at(-1), this.past.slice(0, -1)];
+      if (last) await this.#show(last.input, last.now_us, 0, () => (this.past = past));
+    });
   }
 
   /** Starts a new cluster. */
-  async begin(input: Partial<Input>, shown?: () => void): Promise<void> {
-    this.past = [];
-    this.selected = null;
-    await this.open({ ...FIRST, ...input }, 0, shown);
+  begin(input: Partial<Input>, shown?: () => void): Promise<boolean> {
+    return this.open({ ...FIRST, ...input }, 0, shown);
   }
 
   seek(us: number) {
@@ -228,7 +238,7 @@ export class Lab {
   }
 
   link(lesson: string | null): string {
-    return toLink({ input: this.input, at_ms: this.now_us / 1000, lesson });
+    return toLink({ input: this.input, at_us: this.now_us, lesson });
   }
 
   linkState(from: number, to: number) {

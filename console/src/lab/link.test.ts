@@ -20,7 +20,7 @@ const actions: Action[] = [
 
 test("a link gives back every action and everything else", () => {
   const place: Place = {
-    at_ms: 700,
+    at_us: 700_050,
     lesson: "split-brain",
     input: { members: 5, seed: 4294967295, start: "fresh", end_ms: 9000, actions },
   };
@@ -29,8 +29,18 @@ test("a link gives back every action and everything else", () => {
 
 test("a run of the simulator is a link, with a seed too large for a number", () => {
   const world = { seed: "18446744073709551615", from: 5800, steps: 400 };
-  const place = { at_ms: 12, lesson: null, input: { ...FIRST, world } };
+  const place = { at_us: 12_000, lesson: null, input: { ...FIRST, world } };
   expect(fromLink(toLink(place))).toEqual(place);
+});
+
+test("a moment has milliseconds, with or without decimals", () => {
+  const moments = ["1200", "1200.5", "1200.05", "1.001"].map((at) => fromLink(`#at=${at}`)!.at_us);
+  expect(moments).toEqual([1_200_000, 1_200_500, 1_200_050, 1001]);
+});
+
+test("a link to any microsecond, or to a moment within it, gives that microsecond", () => {
+  for (let at_us = 4_100_000; at_us < 4_103_000; at_us += 0.75)
+    expect(fromLink(toLink({ input: FIRST, at_us, lesson: null }))!.at_us).toBe(Math.floor(at_us));
 });
 
 test("no link is the beginning", () => {
@@ -43,6 +53,7 @@ test.each([
   ["#n=-1", "must be a number"],
   ["#n=1e9", "must be a number"],
   ["#seed=4294967296", "must be a number"],
+  ["#at=1.2345", "must be a number"],
   ["#what=1", "does not know"],
   ["#__proto__=1", "does not know"],
   ["#lesson=<img src=x>", "impossible name"],
@@ -56,8 +67,8 @@ test.each([
   ["#do=5.link.1.2.gone", "none of"],
   ["#do=5.partition.12.9", "impossible way"],
   [`#do=${"1.heal~".repeat(1500)}1.heal`, "more than"],
-  [`#do=${"x".repeat(20_001)}`, "too long"],
-])("%s is refused with a reason", (link, reason) => {
+  [`#do=${"x".repeat(800_000)}`, "too long"],
+])("%.40s is refused with a reason", (link, reason) => {
   expect(() => fromLink(link)).toThrow(BadLink);
   expect(() => fromLink(link)).toThrow(new RegExp(reason));
 });

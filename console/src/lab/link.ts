@@ -1,20 +1,22 @@
 // Encodes the whole lab as a link, and decodes it:
-// "#n=3&seed=7&at=1200&lesson=split&do=500.write.1.x.2~900.heal". A run of the random simulator is
-// "#world=SEED", optionally with "from" and "steps". Links come from untrusted sources, so every
-// value is validated here.
+// "#n=3&seed=7&at=1200.25&lesson=split&do=500.write.1.x.2~900.heal". A run of the random simulator is
+// "#world=SEED", optionally with "from" and "steps". Times are milliseconds; "at" has up to three
+// decimals, since events are microseconds apart. Links come from untrusted sources, so every value is
+// validated here.
 
 import type { Action, Deed, Input, World } from "./trace.ts";
 
 export interface Place {
   input: Input;
-  at_ms: number;
+  at_us: number;
   lesson: string | null;
 }
 
 export const FIRST: Input = { members: 3, seed: 1, start: "healthy", end_ms: 6000, actions: [] };
 const MEMBERS_MAX = 7;
-const ACTIONS_MAX = 500;
-const LENGTH_MAX = 20_000;
+/** Every input that the server accepts must fit: 1,000 actions, or 256 KiB with each byte escaped. */
+const ACTIONS_MAX = 1000;
+const LENGTH_MAX = 3 * 256 * 1024;
 const TIME_MAX_MS = 3_600_000;
 const TEXT_MAX = 64;
 
@@ -24,14 +26,11 @@ type NumberOf = (name: string, least: number, most: number, otherwise: number) =
 
 export class BadLink extends Error {}
 
-export function toLink({ input, at_ms, lesson }: Place): string {
-  if (input.world) return worldLink(input.world, at_ms);
-  const parts = [
-    `n=${input.members}`,
-    `seed=${input.seed}`,
-    `at=${Math.round(at_ms)}`,
-    `end=${input.end_ms}`,
-  ];
+export function toLink({ input, at_us, lesson }: Place): string {
+  // Rounding up could pass an event.
+  const at = `at=${Math.floor(at_us) / 1000}`;
+  if (input.world) return worldLink(input.world, at);
+  const parts = [`n=${input.members}`, `seed=${input.seed}`, at, `end=${input.end_ms}`];
   if (input.start === "fresh") parts.push("fresh=1");
   if (lesson) parts.push(`lesson=${lesson}`);
   if (input.actions.length > 0) parts.push(`do=${input.actions.map(actionText).join("~")}`);
@@ -52,27 +51,32 @@ export function fromLink(hash: string): Place | null {
   }
   const number: NumberOf = (name, least, most, otherwise) =>
     fields.has(name) ? whole(fields.get(name)!, name, least, most) : otherwise;
-  const at_ms = number("at", 0, TIME_MAX_MS, 0);
+  const at_us = momentFrom(fields.get("at") ?? "0");
   const world = worldFrom(fields, number);
-  if (world) return { at_ms, lesson: null, input: { ...FIRST, world } };
+  if (world) return { at_us, lesson: null, input: { ...FIRST, world } };
   const lesson = fields.get("lesson") ?? null;
   if (lesson !== null && !/^[a-z-]{1,40}$/.test(lesson))
     throw new BadLink("its lesson has an impossible name");
   return {
-    at_ms,
+    at_us,
     lesson,
     input: {
       members: number("n", 1, MEMBERS_MAX, FIRST.members),
       seed: number("seed", 0, 2 ** 32 - 1, FIRST.seed),
       start: fields.get("fresh") === "1" ? "fresh" : "healthy",
-      end_ms: Math.max(number("end", 1, TIME_MAX_MS, FIRST.end_ms), at_ms),
+      end_ms: Math.max(number("end", 1, TIME_MAX_MS, FIRST.end_ms), Math.ceil(at_us / 1000)),
       actions: actionsFrom(fields.get("do") ?? ""),
     },
   };
 }
 
-function worldLink({ seed, from, steps }: World, at_ms: number): string {
-  const parts = [`world=${seed}`, `at=${Math.round(at_ms)}`];
+function momentFrom(text: string): number {
+  const [, ms = text, decimals = ""] = /^(\d+)\.(\d{1,3})$/.exec(text) ?? [];
+  return whole(ms, "moment", 0, TIME_MAX_MS) * 1000 + Number(decimals.padEnd(3, "0"));
+}
+
+function worldLink({ seed, from, steps }: World, at: string): string {
+  const parts = [`world=${seed}`, at];
   if (from !== undefined) parts.push(`from=${from}`);
   if (steps !== undefined) parts.push(`steps=${steps}`);
   return `#${parts.join("&")}`;

@@ -1,21 +1,34 @@
-// Stores which lessons are finished. If the browser stores nothing, they are remembered for this
-// visit.
+// Stores which lessons are finished, for all tabs. If the browser stores nothing, they are remembered
+// for this visit.
+
+import { SvelteSet } from "svelte/reactivity";
 
 const KEY = "tenet-lab-lessons";
 
-export function finishedLessons(): Set<string> {
-  try {
-    const ids: unknown = JSON.parse(localStorage.getItem(KEY) ?? "[]");
-    return new Set(Array.isArray(ids) ? ids.filter((id) => typeof id === "string") : []);
-  } catch {
-    return new Set();
+export class Progress {
+  readonly finished = new SvelteSet(stored());
+
+  /** Adds the lessons that other tabs have finished. */
+  refresh() {
+    for (const id of stored()) this.finished.add(id);
+  }
+
+  finish(id: string) {
+    this.refresh();
+    this.finished.add(id);
+    try {
+      localStorage.setItem(KEY, JSON.stringify([...this.finished]));
+    } catch {
+      // Storage fails in some private windows and when it is full. Nothing depends on it.
+    }
   }
 }
 
-export function rememberLessons(ids: ReadonlySet<string>) {
+function stored(): string[] {
   try {
-    localStorage.setItem(KEY, JSON.stringify([...ids]));
+    const ids: unknown = JSON.parse(localStorage.getItem(KEY) ?? "[]");
+    return Array.isArray(ids) ? ids.filter((id) => typeof id === "string") : [];
   } catch {
-    // Storage fails in some private windows and when it is full. Nothing depends on it.
+    return [];
   }
 }

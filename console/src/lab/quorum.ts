@@ -1,7 +1,7 @@
 // Computes which members count towards a decision, and how many are needed, for votes and for
 // entries.
 
-import type { Cell, NodeState, State } from "./trace.ts";
+import type { Cell, Decision, NodeState, State } from "./trace.ts";
 
 export interface Ballot {
   /** The member that counts the votes or copies. */
@@ -18,6 +18,8 @@ export interface Ballot {
   /** Whether a majority of the old voters is needed, too (joint consensus). */
   joint: boolean;
   enough: boolean;
+  /** Whether so many have refused that no majority is left. */
+  lost: boolean;
 }
 
 export function majority(voters: number): number {
@@ -29,19 +31,30 @@ export function ballots(state: State): Ballot[] {
   const found: Ballot[] = [];
   for (const [id, node] of Object.entries(state.nodes)) {
     if (node.state !== "up") continue;
-    const ballot = node.role === "leader" ? entryBallot(Number(id), node) : voteBallot(Number(id), node);
+    const votes = shownVotes(Number(id), node);
+    const ballot = votes ? voteBallot(Number(id), node, votes) : entryBallot(Number(id), node);
     if (ballot) found.push(ballot);
   }
   return found.sort((a, b) => b.term - a.term || a.node - b.node);
 }
 
-function voteBallot(id: number, node: NodeState): Ballot | null {
-  if (!node.votes || (node.role !== "candidate" && node.role !== "pre-candidate")) return null;
-  const votes = node.votes;
-  const asked = node.role === "pre-candidate";
+/** The votes that a member counts. A decided count stays until there is something new to count. */
+function shownVotes(id: number, node: NodeState): Decision | undefined {
+  const { role, term, votes, decision } = node;
+  if (votes) return decision && Object.keys(votes).length === 0 ? decision : { role, term, votes };
+  if (role !== "leader") return node.leader ? undefined : decision;
+  const first = node.log.at(-1);
+  const answered = Object.entries(node.progress ?? {}).some(
+    ([other, { match }]) => +other !== id && match > 0,
+  );
+  return first?.kind === "empty" && first.index > node.commit && !answered ? decision : undefined;
+}
+
+function voteBallot(id: number, node: NodeState, { role, term, votes }: Decision): Ballot {
+  const asked = role === "pre-candidate";
   return count(id, node, {
     about: asked ? "pre-vote" : "vote",
-    term: asked ? node.term + 1 : node.term,
+    term: asked ? term + 1 : term,
     yes: allVoters(node).filter((voter) => votes[voter] === true),
     no: allVoters(node).filter((voter) => votes[voter] === false),
   });
@@ -60,12 +73,21 @@ function count(
   node: NodeState,
   part: Pick<Ballot, "about" | "term" | "yes" | "no" | "cell">,
 ): Ballot {
-  const enoughOf = (voters: number[]) =>
-    part.yes.filter((voter) => voters.includes(voter)).length >= majority(voters.length);
-  const need = majority(node.voters.length);
   const joint = (node.joint?.length ?? 0) > 0;
-  const enough = enoughOf(node.voters) && (!joint || enoughOf(node.joint!));
-  return { node: id, voters: allVoters(node), need, joint, enough, ...part };
+  const groups = joint ? [node.voters, node.joint!] : [node.voters];
+  const wins = (isFor: (voter: number) => boolean) =>
+    groups.every((voters) => voters.filter(isFor).length >= majority(voters.length));
+  const enough = wins((voter) => part.yes.includes(voter));
+  const lost = !wins((voter) => !part.no.includes(voter));
+  return {
+    node: id,
+    voters: allVoters(node),
+    need: majority(node.voters.length),
+    joint,
+    enough,
+    lost,
+    ...part,
+  };
 }
 
 function allVoters(node: NodeState): number[] {

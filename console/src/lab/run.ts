@@ -4,6 +4,8 @@
 import type { Change, ClientOp, Flight, NodeState, State, Trace, TraceEvent } from "./trace.ts";
 
 const ROUTINE = new Set(["heartbeat", "heard", "message"]);
+/** The kinds of events in which a vote or a pre-vote is won or lost. */
+const DECIDING = new Set(["campaign", "elected", "lost"]);
 
 export class Run {
   readonly trace: Trace;
@@ -24,7 +26,7 @@ export class Run {
       const lostBeat =
         event.kind === "lost" && state.flights.some(({ id, type }) => id === event.message && isBeat(type));
       if (!ROUTINE.has(event.kind) && !lostBeat) notable.push(place);
-      states.push((state = after(state, event.change)));
+      states.push((state = withDecision(state, after(state, event.change), event)));
     }
     this.states = states;
     this.notable = notable;
@@ -75,12 +77,23 @@ export function after(state: State, change: Change): State {
   return next;
 }
 
+/** A member forgets its votes when the deciding one arrives. This keeps them, with that one. */
+function withDecision(before: State, state: State, { kind, node: id = 0, message }: TraceEvent): State {
+  const [old, node] = [before.nodes[id], state.nodes[id]];
+  if (!DECIDING.has(kind) || !old?.votes || !node || node.role === old.role) return state;
+  // Without a message, the member's own vote has reached its disk.
+  const voter = before.flights.find((flight) => flight.id === message)?.from ?? id;
+  const decision = { role: old.role, term: old.term, votes: { ...old.votes, [voter]: kind !== "lost" } };
+  return { ...state, nodes: { ...state.nodes, [id]: { ...node, decision } } };
+}
+
 function changedNodes(nodes: State["nodes"], change: Change): State["nodes"] {
   const next = { ...nodes };
   for (const [id, fields] of entries(change.nodes)) {
     // A new member comes with all fields except its log.
     const node = { log: [], ...next[id], ...fields } as unknown as NodeState;
     if (fields.first !== undefined) node.log = node.log.filter((cell) => cell.index >= node.first);
+    if (fields.role ?? fields.term ?? fields.state) delete node.decision;
     next[id] = node;
   }
   for (const [id, { from, cells }] of entries(change.logs)) {

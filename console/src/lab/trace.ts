@@ -93,10 +93,19 @@ export interface NodeState {
   log: Cell[];
   progress: Record<number, Progress> | null;
   votes: Record<number, boolean> | null;
+  /** The count that gave it its role. The server does not send it: see `withDecision` in run.ts. */
+  decision?: Decision;
   voters: number[];
   learners: number[];
   joint: number[] | null;
   kv: Record<string, string>;
+}
+
+export interface Decision {
+  /** The role and the term in which the member has counted. */
+  role: NodeState["role"];
+  term: number;
+  votes: Record<number, boolean>;
 }
 
 export interface Progress {

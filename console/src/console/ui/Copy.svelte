@@ -1,19 +1,12 @@
 <!-- A button that copies a text. -->
 <script lang="ts" module>
+  import { copyText } from "../../design/clipboard.ts";
   import { attempt } from "../shell/dialogs.svelte.ts";
 
   export function copy(text: string): Promise<boolean> {
     return attempt(async () => {
-      if (isSecureContext) return navigator.clipboard.writeText(text);
-      // A page that came over plain HTTP from another machine has only the older interface.
-      const fill = (event: ClipboardEvent) => {
-        event.clipboardData?.setData("text/plain", text);
-        event.preventDefault();
-      };
-      document.addEventListener("copy", fill);
-      const copied = document.execCommand("copy");
-      document.removeEventListener("copy", fill);
-      if (!copied) throw new Error("The browser does not let this page copy. Select the text and copy it.");
+      if (!(await copyText(text)))
+        throw new Error("The browser does not let this page copy. Select the text and copy it.");
     }, "Copied");
   }
 </script>

@@ -19,4 +19,4 @@ export const lessons: readonly Lesson[] = [
 ];
 
 export type { Lesson, Offer, Step } from "./lesson.ts";
-export { reached } from "./lesson.ts";
+export { markAt, marks } from "./lesson.ts";

@@ -6,7 +6,7 @@ import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { Run } from "../run.ts";
 import type { Trace } from "../trace.ts";
-import { lessons, reached } from "./index.ts";
+import { lessons, marks } from "./index.ts";
 
 function recorded(id: string): Run {
   const file = `src/lab/lessons/runs/${id}.json.gz`;
@@ -15,18 +15,17 @@ function recorded(id: string): Run {
 
 test.each(lessons.map((lesson) => ({ lesson, title: lesson.title })))("$title", ({ lesson }) => {
   const run = recorded(lesson.id);
-  const places = reached(run, lesson);
-  expect(places).toHaveLength(lesson.steps.length);
+  const found = marks(run, lesson);
+  expect(found.map(({ done }) => done)).toEqual([0, ...lesson.steps.map((_, place) => place + 1)]);
   // No step is done before the first action, and each step needs a state of its own.
-  expect(places[0]).toBeGreaterThan(0);
-  expect(new Set(places).size).toBe(places.length);
+  expect(new Set(found.map(({ place }) => place)).size).toBe(found.length);
 });
 
 test("a run without actions finishes no lesson but what time alone can do", () => {
   const idle = recorded("a-write");
   const actions = idle.trace.input.actions[0]!.at_ms * 1000;
   const quiet = new Run({ ...idle.trace, events: idle.trace.events.filter(({ at_us }) => at_us < actions) });
-  for (const lesson of lessons) expect(reached(quiet, lesson), lesson.id).toEqual([]);
+  for (const lesson of lessons) expect(marks(quiet, lesson), lesson.id).toHaveLength(1);
 });
 
 test("lessons have names that fit into a link, each its own", () => {

@@ -1,22 +1,24 @@
 // The lessons about members and links that fail.
 
 import { ids, leaderOf } from "../quorum.ts";
+import type { State } from "../trace.ts";
 import {
   ableLeader,
-  cutOff,
-  downMember,
   entry,
-  follower,
+  isBack,
   isUp,
   lastIndex,
   leaders,
+  loner,
   newOps,
-  reachesMajority,
+  newWrites,
+  sameDown,
+  sameLoner,
   settled,
-  strandedLeader,
-  write,
+  side,
 } from "./facts.ts";
 import type { Lesson } from "./lesson.ts";
+import { cutTheLeaderOff, HEAL, offerLoss, offerStart, offerWrite, stopAFollower, write } from "./steps.ts";
 
 export const whoCanWrite: Lesson = {
   id: "who-can-write",
@@ -28,36 +30,28 @@ export const whoCanWrite: Lesson = {
     {
       task: "Cut the leader off from the others.",
       hint: "The button does it. Or select a link in the picture and cut it, one after the other.",
-      offer: (now) => {
-        const leader = leaderOf(now);
-        return leader ? { label: `Cut node ${leader}’s links`, deeds: [cutOff(now, leader)] } : null;
-      },
-      done: (now) => strandedLeader(now) !== 0,
+      ...cutTheLeaderOff,
     },
     {
       task: "Try to write through it.",
       hint: "Write through the member that is cut off. Time stands still until you do, or press play.",
       fleeting: true,
-      offer: (now) => {
-        const node = ids(now).find((id) => isUp(now, id) && !reachesMajority(now, id));
-        return node ? { label: `Write x=old through node ${node}`, deeds: [write(node, "x", "old")] } : null;
-      },
-      done: (now, since) => newOps(now, since, "write").some((op) => !reachesMajority(now, op.node)),
+      needs: sameLoner,
+      offer: (now) => offerWrite(loner(now), "x", "old"),
+      done: (now, since) => newOps(now, since, "write").some((op) => op.node === loner(now)),
     },
     {
       task: "No answer: it is alone, and two of three are needed. Now watch the other two.",
       hint: "They hear no leader. When the ring around one of them has run out, it asks for votes. Press play.",
+      needs: sameLoner,
       done: (now) => ableLeader(now) !== 0,
     },
     {
       task: "They have a new leader. Write through it.",
       hint: "Select the new leader, the one with the crown in the new colour, and write.",
-      offer: (now) => {
-        const node = ableLeader(now);
-        return node ? { label: `Write x=new through node ${node}`, deeds: [write(node, "x", "new")] } : null;
-      },
-      done: (now, since) =>
-        newOps(now, since, "write").some((op) => op.state === "done" && reachesMajority(now, op.node)),
+      needs: sameLoner,
+      offer: (now) => offerWrite(ableLeader(now), "x", "new"),
+      done: (now, since) => newWrites(now, since).length > 0,
     },
   ],
   after:
@@ -70,35 +64,19 @@ export const losingAFollower: Lesson = {
   before: "A write needs a majority, not everybody. So one of three may be gone, and no client notices.",
   input: { seed: 3 },
   steps: [
-    {
-      task: "Stop a member that does not lead.",
-      hint: "Select node 2 or 3 and press Stop.",
-      offer: (now) => {
-        const node = follower(now);
-        return node ? { label: `Stop node ${node}`, deeds: [{ do: "stop", node }] } : null;
-      },
-      done: (now) => leaderOf(now) !== 0 && downMember(now) !== 0,
-    },
+    { task: "Stop a member that does not lead.", ...stopAFollower },
     {
       task: "Write a key, and wait for the answer.",
       hint: "Write through any member that runs. Two of three are enough.",
-      offer: (now) => {
-        const node = leaderOf(now);
-        return node
-          ? { label: `Write color=green through node ${node}`, deeds: [write(node, "color", "green")] }
-          : null;
-      },
-      done: (now, since) =>
-        downMember(now) !== 0 && newOps(now, since, "write").some((op) => op.state === "done"),
+      needs: sameDown,
+      offer: (now) => offerWrite(leaderOf(now), "color", "green"),
+      done: (now, since) => newWrites(now, since).length > 0,
     },
     {
       task: "Start the member again, and see it catch up.",
       hint: "Select it and press Start. The leader sends what it lacks.",
-      offer: (now) => {
-        const node = downMember(now);
-        return node ? { label: `Start node ${node}`, deeds: [{ do: "restart", node }] } : null;
-      },
-      done: settled,
+      offer: offerStart,
+      done: isBack,
     },
   ],
   after:
@@ -117,23 +95,22 @@ export const losingTheLeader: Lesson = {
       hint: "Select the member with the crown and press Crash. It loses what is not on its disk yet.",
       offer: (now) => {
         const node = leaderOf(now);
-        return node ? { label: `Crash node ${node}`, deeds: [{ do: "crash", node }] } : null;
+        return offerLoss(now, node, `Crash node ${node}`, { do: "crash", node });
       },
-      done: (now) => leaderOf(now) === 0 && downMember(now) !== 0,
+      done: (now, _, before) =>
+        now.nodes[leaderOf(before)]?.state === "down" && ids(now).filter((id) => !isUp(now, id)).length === 1,
     },
     {
       task: "Wait for the next leader.",
       hint: "The rings around the others are their patience. It differs, so that they rarely ask at the same time.",
+      needs: sameDown,
       done: (now) => ableLeader(now) !== 0,
     },
     {
       task: "Start the old leader again. Does it lead?",
       hint: "Select it and press Start.",
-      offer: (now) => {
-        const node = downMember(now);
-        return node ? { label: `Start node ${node}`, deeds: [{ do: "restart", node }] } : null;
-      },
-      done: (now) => settled(now) && leaders(now).length === 1,
+      offer: offerStart,
+      done: (now, since) => isBack(now, since) && leaders(now).length === 1,
     },
   ],
   after:
@@ -147,45 +124,29 @@ export const splitBrain: Lesson = {
     "Two leaders at once sound like disaster. It may happen for a moment, and it is harmless: only one of them can get a majority. See what becomes of the other one’s writes.",
   input: { seed: 8 },
   steps: [
-    {
-      task: "Cut the leader off.",
-      hint: "Or draw a partition around it.",
-      offer: (now) => {
-        const node = leaderOf(now);
-        return node ? { label: `Cut node ${node}’s links`, deeds: [cutOff(now, node)] } : null;
-      },
-      done: (now) => strandedLeader(now) !== 0,
-    },
+    { task: "Cut the leader off.", hint: "Or draw a partition around it.", ...cutTheLeaderOff },
     {
       task: "Write through it before it notices.",
       fleeting: true,
-      hint: "After a while without answers it steps down. Too late? Drag the time back to just after the cut.",
-      offer: (now) => {
-        const node = strandedLeader(now);
-        return node
-          ? { label: `Write x=lost through node ${node}`, deeds: [write(node, "x", "lost")] }
-          : null;
-      },
-      done: (now) => {
-        const node = now.nodes[strandedLeader(now)];
-        return node?.log.at(-1)?.kind === "write" && lastIndex(node) > node.commit;
+      hint: "After a while without answers it steps down. Time stands still until you write, or press play.",
+      needs: (now, since) => sameLoner(now, since) && leaders(now).includes(loner(now)),
+      offer: (now) => offerWrite(loner(now), "x", "lost"),
+      done: (now, since) => {
+        const [node, old] = [now.nodes[loner(now)]!, since.nodes[loner(now)]!];
+        return node.log.at(-1)?.kind === "write" && lastIndex(node) > lastIndex(old);
       },
     },
     {
       task: "When the others have a leader, write the same key through it.",
       hint: "Both logs now have an entry at the same place, in different colours.",
-      offer: (now) => {
-        const node = ableLeader(now);
-        return node
-          ? { label: `Write x=kept through node ${node}`, deeds: [write(node, "x", "kept")] }
-          : null;
-      },
-      done: (now, since) => newOps(now, since, "write").some((op) => op.state === "done"),
+      needs: sameLoner,
+      offer: (now) => offerWrite(ableLeader(now), lostKey(now), "kept"),
+      done: (now, since) => newWrites(now, since).some((op) => op.what.startsWith(`write ${lostKey(now)}=`)),
     },
     {
       task: "Heal the network, and watch the old leader’s log.",
       hint: "Press Heal. Its entry was never committed, so it may be replaced.",
-      offer: () => ({ label: "Heal all links", deeds: [{ do: "heal" }] }),
+      offer: () => HEAL,
       done: (now) => now.links.length === 0 && settled(now) && logsAgree(now),
     },
   ],
@@ -193,7 +154,13 @@ export const splitBrain: Lesson = {
     "The entry of the old term is gone, and that is right: its client never got an answer. What was acknowledged was on a majority, and stays.",
 };
 
-function logsAgree(state: Parameters<typeof settled>[0]): boolean {
+/** The key that the member that is cut off has last appended. */
+function lostKey(state: State): string {
+  const cell = state.nodes[loner(state)]?.log.findLast(({ kind }) => kind === "write");
+  return cell?.label.split("=")[0] ?? "x";
+}
+
+function logsAgree(state: State): boolean {
   const leader = state.nodes[leaderOf(state)]!;
   return ids(state).every((id) =>
     state.nodes[id]!.log.every(
@@ -213,60 +180,57 @@ export const twoAgainstTwo: Lesson = {
       hint: "Press Partition and draw a line between them.",
       offer: (now) => {
         const [a, b, c, d] = ids(now) as [number, number, number, number];
-        return {
-          label: "Split 1, 2 from 3, 4",
-          deeds: [
-            {
-              do: "partition",
-              groups: [
-                [a, b],
-                [c, d],
-              ],
-            },
-          ],
-        };
+        return (
+          offerStart(now) ?? {
+            label: "Split 1, 2 from 3, 4",
+            deeds: [
+              {
+                do: "partition",
+                groups: [
+                  [a, b],
+                  [c, d],
+                ],
+              },
+            ],
+          }
+        );
       },
       done: halved,
     },
     {
       task: "Try to write on both sides.",
       hint: "Select a member on each side and write through it.",
-      offer: () => ({
-        label: "Write through nodes 1 and 4",
-        deeds: [write(1, "x", "left"), write(4, "x", "right")],
-      }),
+      needs: halved,
+      offer: (now) => {
+        const right = ids(now).findLast((id) => !side(now, 1).includes(id))!;
+        return {
+          label: `Write through nodes 1 and ${right}`,
+          deeds: [write(1, "x", "left"), write(right, "x", "right")],
+        };
+      },
       done: (now, since) => {
-        const ops = newOps(now, since, "write").filter((op) => op.state !== "done");
-        return halved(now) && ops.some((a) => ops.some((b) => !side(now, a.node).includes(b.node)));
+        const ops = newOps(now, since, "write");
+        return ops.some((a) => ops.some((b) => !side(now, a.node).includes(b.node)));
       },
     },
     {
       task: "Wait until nobody leads.",
       hint: "The leader hears from one other member only. Two of four are no majority, so it steps down.",
-      done: (now) => halved(now) && leaders(now).length === 0,
+      needs: halved,
+      done: (now) => leaders(now).length === 0,
     },
     {
       task: "Heal the network, and write again.",
       hint: "Press Heal, wait for a leader, then write.",
-      offer: (now) => {
-        const node = ableLeader(now);
-        if (now.links.length > 0) return { label: "Heal all links", deeds: [{ do: "heal" }] };
-        return node ? { label: `Write x=all through node ${node}`, deeds: [write(node, "x", "all")] } : null;
-      },
-      done: (now, since) => newOps(now, since, "write").some((op) => op.state === "done"),
+      offer: (now) => (now.links.length > 0 ? HEAL : offerWrite(ableLeader(now), "x", "all")),
+      done: (now, since) => now.links.length === 0 && newWrites(now, since).length > 0,
     },
   ],
   after:
     "Four need three. So four members survive the loss of one, exactly as three do, and pay for one more. That is why clusters have three, five or seven.",
 };
 
-function side(state: Parameters<typeof settled>[0], id: number): number[] {
-  return ids(state).filter((other) =>
-    state.links.every(([a, b, how]) => how !== "cut" || a !== id || b !== other),
-  );
-}
-
-function halved(state: Parameters<typeof settled>[0]): boolean {
+function halved(state: State): boolean {
   const all = ids(state);
   return all.length === 4 && all.every((id) => isUp(state, id) && side(state, id).length === 2);
 }

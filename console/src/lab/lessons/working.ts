@@ -1,21 +1,25 @@
 // The lessons about a working cluster: elections, writes, disks, snapshots, reads, new members.
 
 import { ids, leaderOf } from "../quorum.ts";
+import type { State } from "../trace.ts";
 import {
   ableLeader,
-  cutOff,
   downMember,
   follower,
+  isBack,
   isSentTo,
-  isUp,
   lastIndex,
+  loner,
   newOps,
+  newWrites,
   reachesMajority,
+  sameDown,
+  sameLeader,
+  sameLoner,
   settled,
-  strandedLeader,
-  write,
 } from "./facts.ts";
-import type { Lesson } from "./lesson.ts";
+import type { Lesson, Offer } from "./lesson.ts";
+import { cutTheLeaderOff, offerStart, offerWrite, stopAFollower, write } from "./steps.ts";
 
 export const firstElection: Lesson = {
   id: "first-election",
@@ -38,11 +42,13 @@ export const firstElection: Lesson = {
     {
       task: "Hand leadership to another member.",
       hint: "Select a member that follows and press Make leader.",
+      // A leader that fails is replaced, but it hands nothing over.
+      needs: (now, since) => reachesMajority(now, leaderOf(since)),
       offer: (now) => {
         const to = settled(now) ? follower(now) : 0;
-        return to ? { label: `Make node ${to} lead`, deeds: [{ do: "transfer", to }] } : null;
+        return to ? { label: `Make node ${to} lead`, deeds: [{ do: "transfer", to }] } : offerStart(now);
       },
-      done: (now, since) => leaderOf(now) !== 0 && leaderOf(now) !== leaderOf(since),
+      done: (now, since) => leaderOf(now) !== 0 && !sameLeader(now, since),
     },
   ],
   after:
@@ -59,12 +65,7 @@ export const aWrite: Lesson = {
     {
       task: "Write a key.",
       hint: "Select a member and write through it. Followers pass it on to the leader.",
-      offer: (now) => {
-        const node = leaderOf(now);
-        return node
-          ? { label: `Write color=blue through node ${node}`, deeds: [write(node, "color", "blue")] }
-          : null;
-      },
+      offer: (now) => offerWrite(leaderOf(now), "color", "blue"),
       done: (now) => {
         const leader = now.nodes[leaderOf(now)];
         return leader?.log.at(-1)?.kind === "write" && lastIndex(leader) > leader.commit;
@@ -73,15 +74,15 @@ export const aWrite: Lesson = {
     {
       task: "Follow it until it is committed.",
       hint: "The ring in the middle counts who has it on disk. Step with the arrow keys if it is too fast.",
-      done: (now, since) => {
-        const leader = now.nodes[leaderOf(now)];
-        return leader !== undefined && leader.commit >= lastIndex(since.nodes[leaderOf(since)]!);
-      },
+      needs: sameLeader,
+      done: (now, since) => now.nodes[leaderOf(now)]!.commit >= lastIndex(since.nodes[leaderOf(since)]!),
     },
     {
       task: "Wait until every member has applied it.",
       hint: "Followers learn from the leader’s next message that it is committed.",
-      done: settled,
+      offer: offerStart,
+      done: (now, since) =>
+        settled(now) && now.nodes[leaderOf(now)]!.commit >= since.nodes[leaderOf(since)]!.commit,
     },
   ],
   after:
@@ -104,26 +105,24 @@ export const aSlowDisk: Lesson = {
           ? { label: `Slow node ${node}’s disk`, deeds: [{ do: "disk", node, state: "slow" }] }
           : null;
       },
-      done: (now) => (now.nodes[leaderOf(now)]?.disk ?? "ok") !== "ok",
+      done: (now) => now.nodes[leaderOf(now)]?.disk === "slow",
     },
     {
       task: "Write, and see it committed before the leader has it on disk.",
       hint: "The cells with a broken edge are not on disk yet.",
-      offer: (now) => {
-        const node = leaderOf(now);
-        return node
-          ? { label: `Write x=fast through node ${node}`, deeds: [write(node, "x", "fast")] }
-          : null;
-      },
+      needs: (now) => now.nodes[leaderOf(now)]?.disk === "slow",
+      offer: (now) => offerWrite(leaderOf(now), "x", "fast"),
       done: (now) => {
-        const leader = now.nodes[leaderOf(now)];
-        return leader !== undefined && leader.disk !== "ok" && leader.commit > leader.synced;
+        const { log, synced, commit } = now.nodes[leaderOf(now)]!;
+        return log.some(({ kind, index }) => kind === "write" && index > synced && index <= commit);
       },
     },
     {
       task: "Wait until its disk has caught up.",
       hint: "Or set its disk to OK again.",
-      done: settled,
+      offer: offerStart,
+      done: (now, since) =>
+        now.nodes[leaderOf(since)]!.synced >= since.nodes[leaderOf(since)]!.commit && settled(now),
     },
   ],
   after:
@@ -137,30 +136,23 @@ export const catchingUp: Lesson = {
     "A log cannot grow for ever. Members keep the result, a snapshot, and drop the entries that led there. Then what about somebody who still needs them?",
   input: { seed: 9 },
   steps: [
+    { task: "Stop a follower.", ...stopAFollower },
     {
-      task: "Stop a follower.",
-      hint: "Select node 2 or 3 and press Stop.",
-      offer: (now) => {
-        const node = follower(now);
-        return node ? { label: `Stop node ${node}`, deeds: [{ do: "stop", node }] } : null;
-      },
-      done: (now) => leaderOf(now) !== 0 && downMember(now) !== 0,
-    },
-    {
-      task: "Write at least two keys without it.",
-      hint: "Wait until they are committed.",
+      task: "Write at least twice without it.",
+      hint: "Wait until the writes are committed.",
+      needs: sameDown,
       offer: (now) => {
         const node = leaderOf(now);
         return node
           ? { label: "Write a=1 and b=2", deeds: [write(node, "a", "1"), write(node, "b", "2")] }
           : null;
       },
-      done: (now, since) =>
-        (now.nodes[leaderOf(now)]?.applied ?? 0) >= since.nodes[leaderOf(since)]!.commit + 2,
+      done: (now, since) => newWrites(now, since).length >= 2,
     },
     {
       task: "Let the leader drop its old entries.",
       hint: "Select the leader and press Compact.",
+      needs: sameDown,
       offer: (now) => {
         const node = leaderOf(now);
         return node ? { label: `Compact node ${node}’s log`, deeds: [{ do: "compact", node }] } : null;
@@ -176,15 +168,11 @@ export const catchingUp: Lesson = {
     {
       task: "Start the follower again. What does it get?",
       hint: "The leader no longer has the entry that comes next for it, so it sends the whole state.",
-      offer: (now) => {
-        const node = downMember(now);
-        return node ? { label: `Start node ${node}`, deeds: [{ do: "restart", node }] } : null;
-      },
+      needs: sameLeader,
+      offer: offerStart,
       done: (now, since) => {
-        const node = now.nodes[downMember(since)];
-        return (
-          node !== undefined && node.snapshot.index > since.nodes[downMember(since)]!.commit && settled(now)
-        );
+        const id = downMember(since);
+        return isBack(now, since) && now.nodes[id]!.snapshot.index > since.nodes[id]!.commit;
       },
     },
   ],
@@ -199,50 +187,44 @@ export const aStaleRead: Lesson = {
     "A member may answer a read from what it has. That is fast, and may be old. Let us get an old answer, and then refuse to accept one.",
   input: { seed: 11 },
   steps: [
+    { task: "Cut the leader off.", hint: "Its data stays as it is now.", ...cutTheLeaderOff },
     {
-      task: "Cut the leader off.",
-      hint: "Its data stays as it is now.",
-      offer: (now) => {
-        const node = leaderOf(now);
-        return node ? { label: `Cut node ${node}’s links`, deeds: [cutOff(now, node)] } : null;
-      },
-      done: (now) => strandedLeader(now) !== 0,
-    },
-    {
-      task: "Write x=fresh through the new leader, once there is one.",
+      task: "Give x a new value through the new leader, once there is one.",
       hint: "Press play until the others have elected one.",
-      offer: (now) => {
-        const node = ableLeader(now);
-        return node
-          ? { label: `Write x=fresh through node ${node}`, deeds: [write(node, "x", "fresh")] }
-          : null;
+      needs: sameLoner,
+      offer: (now) => offerWrite(ableLeader(now), "x", "fresh"),
+      done: (now, since) => {
+        const old = `write x=${now.nodes[loner(now)]!.kv.x}`;
+        return newWrites(now, since).some(({ what }) => what.startsWith("write x=") && what !== old);
       },
-      done: (now, since) => newOps(now, since, "write").some((op) => op.state === "done"),
     },
     {
       task: "Read x on the member that is cut off, from what it has.",
       hint: "Select it and press Read here.",
-      offer: (now) => read(now, false),
+      needs: sameLoner,
+      offer: (now) => offerRead(now, false),
       done: (now, since) =>
-        newOps(now, since, "read").some((op) => op.state === "done" && !reachesMajority(now, op.node)),
+        newOps(now, since, "read").some(
+          (op) => op.node === loner(now) && op.what === "read x here" && op.stale,
+        ),
     },
     {
-      task: "An old value. Now ask for a linearizable read there.",
-      hint: "Select it and press Read.",
-      offer: (now) => read(now, true),
+      task: "An old value. Now ask for a linearizable read of x there.",
+      hint: "Select it and press Read x.",
+      needs: sameLoner,
+      offer: (now) => offerRead(now, true),
       done: (now, since) =>
-        newOps(now, since, "read").some((op) => op.state !== "done" && !reachesMajority(now, op.node)),
+        newOps(now, since, "read").some((op) => op.node === loner(now) && op.what === "read x"),
     },
   ],
   after:
     "It gives no answer rather than an old one: before it answers, a majority must confirm who leads. With etcd’s and Tenet’s clients that is the default; “serializable” asks for the other kind.",
 };
 
-function read(now: Parameters<typeof settled>[0], linearizable: boolean) {
-  const node = ids(now).find((id) => isUp(now, id) && !reachesMajority(now, id));
-  if (!node) return null;
+function offerRead(now: State, linearizable: boolean): Offer {
+  const node = loner(now);
   const label = linearizable ? `Read x through node ${node}` : `Read x from node ${node} as it is`;
-  return { label, deeds: [{ do: "read" as const, node, key: "x", linearizable }] };
+  return { label, deeds: [{ do: "read", node, key: "x", linearizable }] };
 }
 
 export const growing: Lesson = {
@@ -259,11 +241,12 @@ export const growing: Lesson = {
         const node = Math.max(...ids(now)) + 1;
         return { label: `Add node ${node} as a learner`, deeds: [{ do: "add", node, learner: true }] };
       },
-      done: (now) => (now.nodes[leaderOf(now)]?.learners.length ?? 0) > 0,
+      done: hasLearner,
     },
     {
       task: "Wait until it has the leader’s log.",
       hint: "It receives everything and counts for nothing.",
+      needs: hasLearner,
       // The leader's knowledge of the learner counts. It rejects an earlier promotion.
       done: (now) => {
         const leader = now.nodes[leaderOf(now)];
@@ -274,16 +257,22 @@ export const growing: Lesson = {
     {
       task: "Promote it.",
       hint: "Select it and press Promote.",
+      needs: (now, since) => hasLearner(now) || hasGrown(now, since),
       offer: (now) => {
         const node = now.nodes[leaderOf(now)]?.learners[0];
         return node ? { label: `Promote node ${node}`, deeds: [{ do: "promote", node }] } : null;
       },
-      done: (now, since) => {
-        const voters = now.nodes[leaderOf(now)]?.voters.length ?? 0;
-        return voters > since.nodes[leaderOf(since)]!.voters.length && settled(now);
-      },
+      done: (now, since) => hasGrown(now, since) && settled(now),
     },
   ],
   after:
     "Now four have a vote and three are needed. Changes of the membership are entries in the log like any other, agreed on by a majority.",
 };
+
+function hasLearner(now: State): boolean {
+  return (now.nodes[leaderOf(now)]?.learners.length ?? 0) > 0;
+}
+
+function hasGrown(now: State, since: State): boolean {
+  return (now.nodes[leaderOf(now)]?.voters.length ?? 0) > since.nodes[leaderOf(since)]!.voters.length;
+}

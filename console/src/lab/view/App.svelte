@@ -1,17 +1,21 @@
 <!-- The page: the cluster with its logs, the lesson and details next to it, the timeline below. -->
 <script lang="ts">
-  import { onMount, tick } from "svelte";
+  import { onMount, tick, untrack } from "svelte";
+  import { innerHeight } from "svelte/reactivity/window";
+  import { copyText } from "../../design/clipboard.ts";
   import Icon from "../../design/Icon.svelte";
   import Sheet from "../../design/Sheet.svelte";
+  import { Address } from "../address.ts";
   import { provideLab } from "../context.ts";
   import { pressed } from "../keys.ts";
   import { Lab } from "../lab.svelte.ts";
   import { lessons, type Lesson } from "../lessons/index.ts";
   import { BadLink, FIRST, fromLink } from "../link.ts";
-  import { finishedLessons, rememberLessons } from "../progress.ts";
-  import type { Input } from "../trace.ts";
+  import { Progress } from "../progress.ts";
+  import { ids } from "../quorum.ts";
   import Anew from "./Anew.svelte";
   import Caption from "./Caption.svelte";
+  import { keepFocus } from "./focus.ts";
   import Guide from "./Guide.svelte";
   import Help from "./Help.svelte";
   import LessonList from "./LessonList.svelte";
@@ -24,33 +28,42 @@
 
   const lab = new Lab();
   provideLab(lab);
+  const address = new Address();
+  const progress = new Progress();
   let lesson = $state.raw<Lesson | null>(lessons[0]!);
   /** The lesson whose cluster is shown. Until the server has responded, it is still the last cluster. */
   let staged = $state.raw<Lesson | null>(null);
-  let finished = $state.raw<ReadonlySet<string>>(finishedLessons());
   let sheet = $state<"help" | "lessons" | "anew" | null>(null);
   let tab = $state<"events" | "selected" | "rules">("events");
   let copied = $state(false);
-  let written = "";
+  /** Whether the address has a link whose run has not come yet. */
+  let isArriving = true;
+  const size = $derived(lab.state ? ids(lab.state).length : 0);
+  /** Whether the logs below the cluster would leave it too little height. */
+  const crowded = $derived(innerHeight.current! < 540 + 60 * Math.max(size, 3));
 
   /** Changes the lesson. Returns what to call when its cluster is shown. */
   function choose(next: Lesson | null): () => void {
     lesson = next;
     staged = null;
-    return () => (staged = next);
+    return () => {
+      staged = next;
+      isArriving = false;
+    };
   }
 
   async function arrive() {
     let place = null;
     let complaint = "";
+    isArriving = true;
     try {
-      place = fromLink(location.hash);
+      place = fromLink(address.read());
     } catch (error) {
       if (!(error instanceof BadLink)) throw error;
       complaint = `This link cannot be opened: ${error.message}. Here is a new cluster instead.`;
     }
     const shown = choose(place ? (lessons.find(({ id }) => id === place.lesson) ?? null) : lessons[0]!);
-    let opened = await lab.open(place?.input ?? FIRST, (place?.at_ms ?? 0) * 1000, shown);
+    let opened = await lab.open(place?.input ?? FIRST, place?.at_us ?? 0, shown);
     if (!opened && place && !lab.notice?.retry) {
       complaint = `This link cannot be opened: ${lab.notice?.text ?? ""}. Here is a new cluster instead.`;
       lab.notice = { text: complaint };
@@ -60,32 +73,23 @@
     lab.playing = opened && !lab.still && !place;
   }
 
-  function begin(next: Lesson | null) {
+  function begin(next: Lesson | null, input = next?.input) {
     sheet = null;
     const shown = choose(next);
     tab = "events";
-    if (next) void lab.begin(next.input, shown).then(() => (lab.playing = !lab.still));
-  }
-  function anew(input: Partial<Input>) {
-    sheet = null;
-    lesson = null;
-    void lab.begin(input).then(() => (lab.playing = !lab.still));
-  }
-  function finish({ id }: Lesson) {
-    if (finished.has(id)) return;
-    finished = new Set([...finished, id]);
-    rememberLessons(finished);
+    if (input) void lab.begin(input, shown).then((opened) => (lab.playing = opened && !lab.still));
   }
   async function share() {
     write();
-    await navigator.clipboard?.writeText(location.href).catch(() => undefined);
-    copied = true;
-    setTimeout(() => (copied = false), 2500);
+    copied = await copyText(new URL(link(), location.href).href);
+    if (copied) setTimeout(() => (copied = false), 2500);
+    else
+      lab.notice = { text: "The browser does not let this page copy. Copy the link from the address bar." };
   }
+  const link = () => lab.link(staged?.id ?? null);
   /** Updates the page's address to a link to the current view. */
   function write() {
-    const link = lab.link(lesson?.id ?? null);
-    if (link !== written) history.replaceState(null, "", (written = link));
+    if (!isArriving) address.write(link());
   }
 
   /** Asks the document: `sheet` learns of Escape only later, and a key meanwhile would be lost. */
@@ -94,7 +98,6 @@
   const doors = {
     help: () => (sheet = "help"),
     lessons: () => (sheet = "lessons"),
-    select: (member: number) => (lab.selected = { member }),
     search: async () => {
       tab = "events";
       await tick();
@@ -121,10 +124,9 @@
     return () => cancelAnimationFrame(frame);
   });
   $effect(() => {
-    // Browsers limit how often a page may change its address.
-    void lab.input;
-    if (!lab.run) return;
-    if (!lab.playing) void lab.now_us;
+    // Actions and pauses go into the address at once. The moment changes too often for that.
+    void [lab.run, staged];
+    untrack(write);
     const timer = setInterval(write, lab.playing ? 2000 : 250);
     return () => clearInterval(timer);
   });
@@ -138,10 +140,11 @@
 
 <svelte:window
   onkeydown={(event) => !isCovered() && pressed(event, lab, doors) && event.preventDefault()}
-  onhashchange={() => location.hash !== written && void arrive()}
+  onhashchange={() => address.isNew && void arrive()}
+  onstorage={() => progress.refresh()}
 />
 
-<div class="page">
+<div class="page" {@attach keepFocus}>
   <header>
     <svg class="mark" viewBox="0 0 32 32" width="28" height="28" aria-hidden="true">
       <path class="counted" d="M16 5a11 11 0 0 1 9.500 16.500M23 24.500A11 11 0 0 1 5.900 20.500" />
@@ -159,7 +162,9 @@
         <Icon name="undo" /><span>Undo</span>
       </button>
       <button class="button plain" data-share onclick={() => void share()}>
-        <Icon name="link" /><span>{copied ? "Copied" : "Copy link"}</span>
+        <Icon name={copied ? "check" : "link"} /><span aria-live="polite">
+          {copied ? "Copied" : "Copy link"}
+        </span>
       </button>
       <button class="button plain" data-help onclick={() => (sheet = "help")}>
         <Icon name="help" /><span>Help</span>
@@ -177,15 +182,20 @@
   {/if}
   <main>
     {#if lab.state}
-      <div class="picture">
+      <div class={["picture", { crowded }]} style:--members={size}>
         <Tools />
         <Stage />
-        {#if lab.sides}<Splitter sides={lab.sides} />{:else}<Caption />{/if}
+        {#if lab.apart}<Splitter />{:else}<Caption />{/if}
         <Logs />
       </div>
       <aside class={{ guided: lesson !== null }}>
         {#if lesson}
-          {#key lesson}<Guide {lesson} isStaged={staged === lesson} {begin} finished={finish} />{/key}
+          {#key lesson}<Guide
+              {lesson}
+              isStaged={staged === lesson}
+              {begin}
+              finished={({ id }) => progress.finish(id)}
+            />{/key}
         {/if}
         <Side bind:tab />
       </aside>
@@ -195,10 +205,10 @@
 </div>
 
 <Sheet title="Lessons" bind:open={() => sheet === "lessons", (open) => open || (sheet = null)}>
-  <LessonList {finished} choose={begin} />
+  <LessonList finished={progress.finished} choose={begin} />
 </Sheet>
 <Sheet title="New cluster" bind:open={() => sheet === "anew", (open) => open || (sheet = null)}>
-  <Anew input={lab.input} begin={anew} />
+  <Anew input={lab.input} begin={(input) => begin(null, input)} />
 </Sheet>
 <Sheet title="Help" bind:open={() => sheet === "help", (open) => open || (sheet = null)}>
   <Help />
@@ -254,10 +264,10 @@
   }
   .picture {
     display: grid;
-    grid-template-rows: auto minmax(18rem, 1fr) auto auto;
+    grid-template-rows: auto minmax(max(20rem, 3.4rem * var(--members)), 1fr) max-content max-content;
+    grid-template-columns: minmax(0, 1fr);
     gap: var(--gap-2);
-    min-width: 0;
-    min-height: 0;
+    overflow-y: auto;
     padding: var(--gap-2) var(--gap-4) var(--gap-3);
   }
   aside {
@@ -268,7 +278,7 @@
     background: var(--surface);
   }
   aside.guided {
-    grid-template-rows: auto minmax(12rem, 1fr);
+    grid-template-rows: minmax(0, max-content) minmax(9rem, 1fr);
   }
   .guided > :global(:last-child) {
     border-top: 1px solid var(--line);
@@ -283,6 +293,20 @@
   @media (min-width: 60rem) and (min-height: 40rem) {
     .page {
       height: 100dvh;
+    }
+  }
+  @media (min-width: 75rem) {
+    /* The logs are next to the cluster. */
+    .picture.crowded {
+      grid-template-rows: auto minmax(max(22rem, 3.8rem * var(--members)), 1fr) max-content;
+      grid-template-columns: minmax(34rem, 1fr) minmax(0, 29rem);
+    }
+    .crowded > :global(:not(.stage, .logs)) {
+      grid-column: 1 / -1;
+    }
+    .crowded > :global(.logs) {
+      grid-area: 2 / 2;
+      align-self: center;
     }
   }
   @media (max-width: 60rem) {
@@ -306,7 +330,7 @@
     }
     .picture > :global(.stage) {
       order: -1;
-      height: 23rem;
+      height: calc(15.5rem + 2.6rem * var(--members));
       margin-inline: 0;
     }
     .picture > :global(.caption),

@@ -76,7 +76,7 @@ test("a lesson offers nothing until its own cluster has come, also after a secon
   await open();
   answer = () => new Response("<html>", { status: 502 });
   const { id, input } = lessons.find(({ title }) => title === "Two against two")!;
-  location.hash = toLink({ input: { ...FIRST, ...input }, at_ms: 0, lesson: id });
+  location.hash = toLink({ input: { ...FIRST, ...input }, at_us: 0, lesson: id });
   await vi.waitFor(() => expect(document.querySelector("[role=alert] button")).not.toBeNull());
   expect(document.querySelector("#lesson")!.textContent).toBe("Two against two");
   expect(document.querySelector("[data-offer]")).toBeNull();

@@ -40,7 +40,7 @@
     <p class="text">{event.text}</p>
     {#if event.why}<p class="soft">{event.why}</p>{/if}
   {:else}
-    <p class="text">{leader ? `Node ${leader} leads, the others follow` : "Nobody leads yet"}</p>
+    <p class="text">{leader ? `Node ${leader} leads` : "Nobody leads yet"}</p>
     <p class="soft">Write a key, stop a member, cut a link, and see what happens.</p>
   {/if}
   <p class="unseen" aria-live="polite">{spoken}</p>
@@ -48,13 +48,25 @@
 
 <style>
   .caption {
-    height: 4.5rem;
-    overflow: hidden;
+    /* Enough for most texts, so that what follows seldom moves. */
+    min-height: 4.5rem;
+    overflow-wrap: anywhere;
     text-align: center;
     text-wrap: balance;
   }
   .text {
     font-size: var(--large);
     font-weight: 600;
+  }
+  @media (max-width: 35rem) {
+    .caption {
+      min-height: 6.75rem;
+    }
+    .text {
+      font-size: var(--body);
+    }
+    .soft {
+      font-size: var(--small);
+    }
   }
 </style>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
   import { useLab } from "../context.ts";
-  import { lessons, reached, type Lesson, type Offer } from "../lessons/index.ts";
+  import { lessons, markAt, marks, type Lesson, type Offer } from "../lessons/index.ts";
 
   interface Props {
     lesson: Lesson;
@@ -14,8 +14,10 @@
   let { lesson, isStaged, begin, finished }: Props = $props();
   const lab = useLab();
 
-  const places = $derived(isStaged && lab.run ? reached(lab.run, lesson) : []);
-  const done = $derived(places.filter((place) => place <= lab.count).length);
+  const found = $derived(isStaged && lab.run ? marks(lab.run, lesson) : null);
+  const mark = $derived(found && markAt(found, lab.count));
+  const done = $derived(mark?.done ?? 0);
+  const isSetBack = $derived(mark?.done === 0 && mark.place > 0);
   const step = $derived(lesson.steps[done]);
   const offer = $derived(isStaged && lab.state ? step?.offer?.(lab.state) : null);
   const next = $derived(lessons[lessons.indexOf(lesson) + 1]);
@@ -26,8 +28,11 @@
     hint = false;
     if (step?.fleeting) lab.playing = false;
   });
+  // A link to the end of a lesson does not finish it.
+  let hasBegun = false;
   $effect(() => {
-    if (!step) finished(lesson);
+    if (step) hasBegun = isStaged;
+    else if (hasBegun) finished(lesson);
   });
 
   function take(offer: Offer) {
@@ -43,7 +48,9 @@
       <Icon name="close" />
     </button>
   </header>
-  {#if step}
+  {#if isSetBack}
+    <p class="again" role="status">What the earlier steps had set up is gone, so the lesson begins again.</p>
+  {:else if step}
     <p class={{ read: done > 0 }}>{lesson.before}</p>
   {/if}
   <ol>
@@ -69,7 +76,12 @@
           <Icon name="play" />Play
         </button>
       {/if}
-      {#if !hint}<button class="button plain" onclick={() => (hint = true)}>Hint</button>{/if}
+      <div>
+        {#if !hint}<button class="button plain" onclick={() => (hint = true)}>Hint</button>{/if}
+        {#if lab.input.actions.length > 0}
+          <button class="button plain" onclick={() => begin(lesson)}>Again</button>
+        {/if}
+      </div>
     </div>
     {#if hint}<p class="soft" role="status">{step.hint}</p>{/if}
   {:else}
@@ -89,6 +101,7 @@
     align-content: start;
     gap: var(--gap-3);
     min-height: 17rem;
+    overflow-y: auto;
     padding: var(--gap-4);
   }
   @media (max-width: 60rem) {
@@ -145,8 +158,16 @@
     flex-wrap: wrap;
     gap: var(--gap-2);
   }
-  .after {
+  .main {
+    padding-block: var(--gap-1);
+    white-space: normal;
+  }
+  .after,
+  .again {
     padding-left: var(--gap-3);
     border-left: 3px solid var(--good);
+  }
+  .again {
+    border-color: var(--line-strong);
   }
 </style>

@@ -24,6 +24,11 @@
       More than half must.
     </p>
     <p>
+      <strong>The logs</strong> have a row for each member. Besides writes they hold changes of the members: “voter
+      1” makes node 1 a voting member, which is how every cluster begins. A new leader starts with an empty entry,
+      “–”.
+    </p>
+    <p>
       <strong>You may act at any moment, in the past too.</strong> What followed there is replaced by what follows
       now, and Undo brings it back. The address of the page is always a link to what you see.
     </p>

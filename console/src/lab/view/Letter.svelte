@@ -2,7 +2,7 @@
 <script lang="ts">
   import { isBeat } from "../run.ts";
   import type { Flight } from "../trace.ts";
-  import { along, type Way } from "./places.ts";
+  import { along, textWidth, type Way } from "./places.ts";
   import { letterText, termClass } from "./words.ts";
 
   interface Props {
@@ -10,7 +10,7 @@
     way: Way;
     term: number;
     now_us: number;
-    /** Without motion, a message stays in the middle of its path until it arrives. */
+    /** Without motion, a message rests at one point of its path until it arrives. */
     still: boolean;
   }
   let { flight, way, term, now_us, still }: Props = $props();
@@ -18,9 +18,11 @@
   const part = $derived(
     Math.max(0, Math.min(1, (now_us - flight.sent_us) / (flight.due_us - flight.sent_us))),
   );
-  const at = $derived(along(way, still ? 0.5 : flight.lost ? part / 2 : part));
+  /** A resting heartbeat must not cover the text of another message. */
+  const rest = $derived(isBeat(flight.type) ? 0.6 : 0.25);
+  const at = $derived(along(way, still ? rest : flight.lost ? part / 2 : part));
   const text = $derived(letterText(flight));
-  const width = $derived(text.length * 6.6 + 14);
+  const width = $derived(textWidth(text) + 14);
   const shape = $derived(
     flight.type.endsWith("-answer")
       ? "answer"

@@ -4,7 +4,7 @@
   import { useLab } from "../context.ts";
   import { ids, leaderOf } from "../quorum.ts";
   import type { Cell, NodeState } from "../trace.ts";
-  import { termClass } from "./words.ts";
+  import { cellMeaning, entryText, termClass } from "./words.ts";
 
   const lab = useLab();
   const cluster = $derived(lab.state!);
@@ -39,12 +39,16 @@
     applied: "committed and applied",
   };
   function text(cell: Cell) {
-    // "node 1 votes" is too long for a cell.
-    return cell.label.replace(/^node /, "") || (cell.kind === "empty" ? "–" : cell.kind);
+    return entryText(cell.label) || (cell.kind === "empty" ? "–" : cell.kind);
   }
+  /** An example of each kind of entry in view that does not explain itself. */
+  const examples = $derived.by(() => {
+    const cells = columns.flatMap((index) => members.map((id) => cellAt(cluster.nodes[id]!, index)));
+    return ["config", "empty"].flatMap((kind) => cells.find((cell) => cell?.kind === kind) ?? []);
+  });
 </script>
 
-<section aria-label="Logs" bind:clientWidth={width}>
+<section class="logs" aria-label="Logs" bind:clientWidth={width}>
   <div class="bar">
     <ul class="legend small soft" aria-hidden="true">
       <li><span class="cell term-0 memory"></span>in memory</li>
@@ -94,7 +98,7 @@
                 {const how = $derived(stage(node, cell))}
                 <div
                   class={["cell", termClass(cell.term), how]}
-                  title="Entry {index}, term {cell.term}: {meaning[how]}"
+                  title="Entry {index}, term {cell.term}: {cellMeaning(cell)}; {meaning[how]}"
                 >
                   {text(cell)}<span class="unseen">, term {cell.term}, {meaning[how]}</span>
                 </div>
@@ -118,12 +122,20 @@
       {/each}
     </tbody>
   </table>
+  <dl class="legend small soft">
+    {#each examples as cell (cell.kind)}
+      <div>
+        <dt>{text(cell)}</dt>
+        <dd>{cellMeaning(cell)}</dd>
+      </div>
+    {/each}
+  </dl>
 </section>
 
 <style>
   section {
     min-width: 0;
-    overflow: hidden;
+    overflow-x: clip;
   }
   .bar,
   .legend,
@@ -139,7 +151,14 @@
     flex-wrap: wrap;
     gap: 0 var(--gap-4);
   }
-  .legend li {
+  dl {
+    min-height: 1lh;
+    margin-top: var(--gap-1);
+  }
+  dt {
+    font-weight: 700;
+  }
+  .legend > * {
     display: flex;
     align-items: center;
     gap: var(--gap-1);

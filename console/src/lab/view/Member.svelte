@@ -2,7 +2,7 @@
      that of its term. The arc around it is the rest of its election timeout. -->
 <script lang="ts">
   import type { ClientOp, NodeState } from "../trace.ts";
-  import type { Point } from "./places.ts";
+  import { textWidth, type Point } from "./places.ts";
   import { roleText, termClass } from "./words.ts";
 
   interface Props {
@@ -12,16 +12,16 @@
     size: number;
     /** The side of its text: left, below or right. */
     text: -1 | 0 | 1;
-    /** Whether to leave out the vote for lack of space. */
-    brief: boolean;
+    /** The width of the stage. */
+    width: number;
     now_us: number;
     op: ClientOp | undefined;
     selected: boolean;
-    /** Whether it is on the second side of a partition that is being drawn. */
+    /** Whether it was chosen for one side of a partition that is being drawn. */
     apart: boolean;
     select: () => void;
   }
-  let { id, node, at, size, text, brief, now_us, op, selected, apart, select }: Props = $props();
+  let { id, node, at, size, text, width, now_us, op, selected, apart, select }: Props = $props();
 
   const patience = $derived.by(() => {
     if (!node.timer) return 0;
@@ -29,7 +29,8 @@
     return Math.max(0, Math.min(1, (due_us - now_us) / (due_us - from_us)));
   });
   const term = $derived.by(() => {
-    const vote = !brief && node.state === "up" && node.vote && node.vote !== id;
+    // Below a member there is no space for its vote.
+    const vote = text !== 0 && node.state === "up" && node.vote && node.vote !== id;
     return vote ? `term ${node.term}, voted for ${node.vote}` : `term ${node.term}`;
   });
   const answer = $derived.by(() => {
@@ -37,6 +38,11 @@
     if (op.state === "waiting") return `${op.what} …`;
     if (op.state !== "done") return `${op.what}: no answer`;
     return op.what.startsWith("read") ? `${op.what}: ${op.answer ?? "nothing"}` : `${op.what} ✓`;
+  });
+  /** Moves the answer away from the edges of the stage. */
+  const shift = $derived.by(() => {
+    const half = textWidth(answer) / 2 + 4;
+    return Math.max(half - at.x, Math.min(0, width - half - at.x));
   });
   const name = $derived(
     ["Node", id, roleText(node), term, node.disk === "ok" ? "" : node.disk, answer].filter(Boolean).join(" "),
@@ -85,7 +91,11 @@
       </g>
     {/if}
     {#if op}
-      <text class={["op", op.state, { stale: op.stale }]} y={-size - (node.role === "leader" ? 33 : 17)}>
+      <text
+        class={["op", op.state, { stale: op.stale }]}
+        x={shift}
+        y={-size - (node.role === "leader" ? 33 : 17)}
+      >
         {answer}
       </text>
     {/if}

@@ -2,35 +2,24 @@
 <script lang="ts">
   import { onMount } from "svelte";
   import { useLab } from "../context.ts";
+  import { ids } from "../quorum.ts";
 
-  let { sides }: { sides: [number[], number[]] } = $props();
   const lab = useLab();
-  const members = $derived(sides.flat().sort());
   let panel: HTMLElement;
 
-  function swap(id: number) {
-    const here = sides[0].includes(id);
-    const [left, right] = sides.map((side) => side.filter((other) => other !== id)) as [number[], number[]];
-    (here ? right : left).push(id);
-    lab.sides = [left.sort(), right.sort()];
-  }
   onMount(() => panel.querySelector("button")?.focus());
 </script>
 
-<div class="splitter" bind:this={panel} role="group" aria-label="Split the network">
-  <p>Draw a line through the picture, or choose who is on this side:</p>
+<div id="splitter" class="splitter" bind:this={panel} role="group" aria-label="Split the network">
+  <p>Draw a line through the picture, or choose the members of one side:</p>
   <div>
-    {#each members as id (id)}
-      <button class="button" aria-pressed={sides[0].includes(id)} onclick={() => swap(id)}>{id}</button>
+    {#each ids(lab.state!) as id (id)}
+      <button class="button" aria-pressed={lab.apart?.includes(id)} onclick={() => lab.choose(id)}>
+        {id}
+      </button>
     {/each}
-    <button
-      class="button main"
-      disabled={sides.some((side) => side.length === 0)}
-      onclick={() => lab.split()}
-    >
-      Split
-    </button>
-    <button class="button plain" onclick={() => (lab.sides = null)}>Cancel</button>
+    <button class="button main" disabled={!lab.sides} onclick={() => lab.split()}>Split</button>
+    <button class="button plain" onclick={() => (lab.apart = null)}>Cancel</button>
   </div>
 </div>
 
@@ -41,6 +30,7 @@
     gap: var(--gap-1);
     justify-items: center;
     min-height: 4.5rem;
+    text-align: center;
   }
   .splitter div {
     display: flex;

@@ -4,7 +4,7 @@
   import { ballots, ids } from "../quorum.ts";
   import Letter from "./Letter.svelte";
   import Member from "./Member.svelte";
-  import { arrange, curve, head, sides, way, type Point } from "./places.ts";
+  import { arrange, curve, head, SMALL_DIAL, smallerSide, straight, way, type Point } from "./places.ts";
   import Tally from "./Tally.svelte";
   import { termClass } from "./words.ts";
 
@@ -51,6 +51,10 @@
     return chosen !== null && "link" in chosen && chosen.link[0] === a && chosen.link[1] === b;
   }
 
+  /** A shorter drag is a click. */
+  const LINE_PX_MIN = 40;
+  /** Where the pointer went down. */
+  let start: Point | null = null;
   let line = $state.raw<[Point, Point] | null>(null);
 
   function pointOf(event: PointerEvent): Point {
@@ -58,35 +62,38 @@
     return { x: event.clientX - box.left, y: event.clientY - box.top };
   }
   function draw(event: PointerEvent) {
-    if (!lab.sides) return;
-    if (event.type === "pointerdown") {
+    if (!start || !lab.apart || event.buttons !== 1) return forget();
+    const end = pointOf(event);
+    if (Math.hypot(end.x - start.x, end.y - start.y) > LINE_PX_MIN) {
+      // A capture from the start would take the clicks from the members.
       (event.currentTarget as Element).setPointerCapture(event.pointerId);
-      const start = pointOf(event);
-      line = [start, start];
+      line = [start, end];
+      lab.apart = smallerSide(line, stage.members);
     } else if (line) {
-      line = [line[0], pointOf(event)];
-      if (Math.hypot(line[1].x - line[0].x, line[1].y - line[0].y) > 40)
-        lab.sides = sides(line, stage.members);
+      line = null;
+      lab.apart = [];
     }
   }
   function drawn() {
-    const cuts = line !== null && lab.sides?.every((side) => side.length > 0);
-    line = null;
-    if (cuts) lab.split();
+    if (line) lab.split();
+    forget();
+  }
+  function forget() {
+    start = line = null;
   }
 </script>
 
-<div class={["stage", { splitting: lab.sides }]} bind:clientWidth={width} bind:clientHeight={height}>
+<div class={["stage", { splitting: lab.apart }]} bind:clientWidth={width} bind:clientHeight={height}>
   <!-- A partition can be drawn as a line here, or chosen with the buttons of the splitter. -->
   <svg
     {width}
     {height}
     role="group"
     aria-label="The cluster"
-    onpointerdown={draw}
+    onpointerdown={(event) => (start = pointOf(event))}
     onpointermove={draw}
     onpointerup={drawn}
-    onpointercancel={() => (line = null)}
+    onpointercancel={forget}
   >
     {#each pairs as [a, b] (`${a}-${b}`)}
       {const [from, to] = $derived([stage.members.get(a), stage.members.get(b)])}
@@ -101,7 +108,7 @@
           tabindex="-1"
           aria-label="Link between node {a} and node {b}"
           data-link="{a}-{b}"
-          onclick={() => (lab.selected = { link: [a, b] })}
+          onclick={() => lab.apart || (lab.selected = { link: [a, b] })}
         >
           <path class="reach" d="M{from.x} {from.y}L{to.x} {to.y}" />
           {#if lab.linkState(a, b) === lab.linkState(b, a)}
@@ -115,16 +122,6 @@
         </g>
       {/if}
     {/each}
-    {#each counts as ballot, place (ballot.node)}
-      {const shift = $derived(counts.length > 1 ? (place === 0 ? -apart : apart) : 0)}
-      <Tally
-        {ballot}
-        named={counts.length > 1}
-        at={{ x: stage.centre.x + shift, y: stage.centre.y }}
-        size={counts.length > 1 ? stage.dial * 0.86 : stage.dial}
-        members={stage.members}
-      />
-    {/each}
     {#each members as id (id)}
       {const at = $derived(stage.members.get(id))}
       {#if at}
@@ -134,12 +131,12 @@
           node={cluster.nodes[id]!}
           size={stage.size}
           text={!stage.beside ? 0 : at.x < stage.centre.x - 1 ? -1 : 1}
-          brief={width < 560}
+          {width}
           now_us={lab.now_us}
           op={lastOp(id)}
           selected={lab.selected !== null && "member" in lab.selected && lab.selected.member === id}
-          apart={lab.sides?.[1].includes(id) ?? false}
-          select={() => lab.sides || (lab.selected = { member: id })}
+          apart={lab.apart?.includes(id) ?? false}
+          select={() => lab.choose(id)}
         />
       {/if}
     {/each}
@@ -155,8 +152,19 @@
         />
       {/if}
     {/each}
+    <!-- Messages pass below the count, which must stay legible. -->
+    {#each counts as ballot, place (ballot.node)}
+      {const shift = $derived(counts.length > 1 ? (place === 0 ? -apart : apart) : 0)}
+      <Tally
+        {ballot}
+        named={counts.length > 1}
+        at={{ x: stage.centre.x + shift, y: stage.centre.y }}
+        size={counts.length > 1 ? SMALL_DIAL : stage.dial}
+        members={stage.members}
+      />
+    {/each}
     {#if line}
-      <path class="border" d="M{line[0].x} {line[0].y}L{line[1].x} {line[1].y}" />
+      <path class="border" d={straight(line, width + height)} />
     {/if}
   </svg>
 </div>

@@ -47,6 +47,9 @@
 </g>
 
 <style>
+  g {
+    pointer-events: none;
+  }
   .ground {
     fill: var(--paper);
   }

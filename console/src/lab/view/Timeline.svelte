@@ -70,7 +70,7 @@
       oninput={drag}
     />
   </div>
-  <output class="now figures" data-now={Math.round(lab.now_us)}>{seconds(lab.now_us)}</output>
+  <output class="now figures" data-now={Math.floor(lab.now_us)}>{seconds(lab.now_us)}</output>
   <label class="speed small soft">
     <span class="word">Speed</span>
     <select class="field" bind:value={lab.speed} aria-label="Speed">
@@ -163,11 +163,20 @@
       grid-column: 1 / -1;
       grid-row: 1;
     }
+    .controls {
+      gap: 0;
+    }
     .now {
+      min-width: 0;
+      white-space: nowrap;
       text-align: center;
     }
     .word {
       display: none;
+    }
+    select {
+      appearance: none;
+      text-align: center;
     }
   }
 </style>

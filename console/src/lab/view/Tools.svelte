@@ -17,9 +17,6 @@
     [1, 2, 3, 4, 5, 6, 7].find((id) => !cluster.nodes[id] || cluster.nodes[id].state === "absent"),
   );
 
-  function split() {
-    lab.sides = lab.sides ? null : [members.slice(0, 1), members.slice(1)];
-  }
   function act(deed: Deed) {
     void lab.act(deed);
     if (!lab.still) lab.playing = true;
@@ -35,7 +32,13 @@
   >
     <Icon name="write" /><span>Write x={value} <span class="more">through node {through}</span></span>
   </button>
-  <button class="button" data-tool="split" aria-pressed={lab.sides !== null} onclick={split}>
+  <button
+    class={["button", { main: lab.apart }]}
+    data-tool="split"
+    aria-expanded={lab.apart !== null}
+    aria-controls="splitter"
+    onclick={() => (lab.apart = lab.apart ? null : [])}
+  >
     <Icon name="split" />Partition
   </button>
   <button

@@ -16,6 +16,8 @@ export interface Stage {
   beside: boolean;
 }
 
+/** The smallest radius of a count that fits its words. */
+export const SMALL_DIAL = 43;
 const ABOVE = 52;
 const WIDEST = 640;
 
@@ -25,7 +27,7 @@ export function arrange(ids: number[], width: number, height: number): Stage {
   const beside = !narrow;
   const small = narrow || ids.length > 5;
   const size = small ? 25 : 33;
-  const [margin, below] = beside ? [165, 22] : [narrow ? 52 : 66, 50];
+  const [margin, below] = beside ? [165, 22] : [52, 50];
   const turn = (2 * Math.PI) / Math.max(ids.length, 1);
   // An even number of members leaves the top free, which makes space for the count in the center.
   const begin = -Math.PI / 2 - (ids.length % 2 === 0 ? turn / 2 : 0);
@@ -49,19 +51,26 @@ export function arrange(ids: number[], width: number, height: number): Stage {
   const members = new Map(
     ids.map((id, place) => {
       const point = round[place]!;
-      return [id, { x: fit(point.x, xs, box.x, box.w), y: fit(point.y, ys, box.y, box.h) }];
+      // One or two members stay at the top, with the count below them.
+      const y = ids.length > 2 ? fit(point.y, ys, box.y, box.h) : box.y;
+      return [id, { x: fit(point.x, xs, box.x, box.w), y }];
     }),
   );
   const all = [...members.values()];
   const mean = (pick: (point: Point) => number) =>
     all.reduce((sum, point) => sum + pick(point), 0) / all.length;
-  const dial = small ? 41 : 50;
+  const dial = small ? SMALL_DIAL : 50;
   const top = all[0]!;
   // A little above the center, since there is a line of text below the count, but without touching
-  // the top member.
-  const clear = ids.length % 2 === 1 ? top.y + size + dial + 24 : 0;
+  // the top member or its text.
+  const clear = ids.length % 2 === 1 || ids.length === 2 ? top.y + size + dial + (beside ? 24 : 54) : 0;
   const centre = { x: mean((p) => p.x), y: Math.max(mean((p) => p.y) - 12, clear) };
   return { members, centre, size, dial, beside };
+}
+
+/** About the width of a short text on the stage. */
+export function textWidth(text: string): number {
+  return text.length * 6.6;
 }
 
 export interface Way {
@@ -110,14 +119,20 @@ export function arc(centre: Point, radius: number, begin: number, end: number): 
   return `M${at(begin)}A${radius} ${radius} 0 ${end - begin > Math.PI ? 1 : 0} 1 ${at(end)}`;
 }
 
-/** The members on each side of a drawn line. */
-export function sides(line: [Point, Point], members: Map<number, Point>): [number[], number[]] {
-  const [a, b] = line;
+/** The line through two points, extended by `reach` at both ends. */
+export function straight([a, b]: [Point, Point], reach: number): string {
+  const scale = reach / Math.hypot(b.x - a.x, b.y - a.y);
+  const [dx, dy] = [(b.x - a.x) * scale, (b.y - a.y) * scale];
+  return `M${a.x - dx} ${a.y - dy}L${b.x + dx} ${b.y + dy}`;
+}
+
+/** The members on that side of a drawn line which has fewer. */
+export function smallerSide([a, b]: [Point, Point], members: Map<number, Point>): number[] {
   const left: number[] = [];
   const right: number[] = [];
   for (const [id, { x, y }] of members) {
     const turn = (b.x - a.x) * (y - a.y) - (b.y - a.y) * (x - a.x);
     (turn > 0 ? right : left).push(id);
   }
-  return [left, right];
+  return left.length <= right.length ? left : right;
 }

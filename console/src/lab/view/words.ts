@@ -1,7 +1,7 @@
 // Defines how things are named on the screen.
 
 import type { Ballot } from "../quorum.ts";
-import type { Flight, LinkState, NodeState } from "../trace.ts";
+import type { Cell, Flight, LinkState, NodeState } from "../trace.ts";
 
 /** Terms cycle through six colors; see design/base.css. */
 export function termClass(term: number): string {
@@ -32,6 +32,26 @@ export const LINKS: readonly { value: LinkState; text: string }[] = [
   { value: "cut", text: "Cut" },
 ];
 
+/** A change of the members in the server's words. Its "node 1 votes" reads like a vote in an election. */
+const CHANGE = /(?<=^|, )node (\d) (votes|learns|is removed)(?=,|$)/g;
+const CHANGES: Record<string, { word: string; does: (id: string) => string }> = {
+  votes: { word: "voter", does: (id) => `makes node ${id} a voting member` },
+  learns: { word: "learner", does: (id) => `adds node ${id} without a vote` },
+  "is removed": { word: "drop", does: (id) => `removes node ${id}` },
+};
+
+/** The short text of an entry with this label. */
+export function entryText(label: string): string {
+  return label.includes("=") ? label : label.replace(CHANGE, (_, id, what) => `${CHANGES[what]!.word} ${id}`);
+}
+
+export function cellMeaning({ kind, label }: Cell): string {
+  if (kind === "empty") return "the empty first entry of a new leader";
+  return kind === "write"
+    ? `writes ${label}`
+    : label.replace(CHANGE, (_, id, what) => CHANGES[what]!.does(id));
+}
+
 /** The text on a message. */
 export function letterText(flight: Flight): string {
   switch (flight.type) {
@@ -44,15 +64,15 @@ export function letterText(flight: Flight): string {
     case "snapshot":
       return `snapshot ${flight.label}`;
     default:
-      return flight.label || flight.type;
+      return entryText(flight.label) || flight.type;
   }
 }
 
 /** The subject of a decision and its outcome so far. */
 export function ballotText(ballot: Ballot, named = false): { about: string; outcome: string } {
-  const needed = ballot.joint ? "old and new" : `${ballot.need} needed`;
+  const needed = ballot.lost ? "lost" : ballot.joint ? "old and new" : `${ballot.need} needed`;
   if (ballot.about === "entry") {
-    const about = ballot.cell?.label || `entry ${ballot.cell?.index}`;
+    const about = entryText(ballot.cell?.label ?? "") || `entry ${ballot.cell?.index}`;
     return {
       about: named ? `node ${ballot.node}: ${about}` : about,
       outcome: ballot.enough ? "committed" : needed,
