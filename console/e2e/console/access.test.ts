@@ -1,8 +1,9 @@
 // Log-in, rights, the read-only switch, users and roles.
 
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { prefixRange } from "../../src/console/api/bytes.ts";
 import { Api, passwordOf } from "./api.ts";
+import { editor, retype, seeRows } from "./browsing.ts";
 import { enqueue } from "./data.ts";
 import { allowChanges, audit, logIn, press, see, submit, useWorld } from "./harness.ts";
 
@@ -66,6 +67,58 @@ describe("with authentication", () => {
     await submit(page, "Log in", { Password: passwordOf("bob") });
     await page.getByLabel("as a prefix").check();
     await see(page, "May not write all of it");
+  });
+
+  test("behind the log-in the page has no values, and a draft outlasts it", async () => {
+    const page = await world.open("#/keys?key=/app/motd", { user: "alice" });
+    await allowChanges(page);
+    await press(page, "Edit");
+    await retype(page, "my draft");
+    await world.api.call("auth/user/changepw", { name: "alice", password: passwordOf("alice") });
+    await see(page, "Your token is no longer valid");
+    expect(await page.getByText(/on Sunday|my draft|motd/).count()).toBe(0);
+    await submit(page, "Log in", { Password: passwordOf("alice") });
+    await see(editor(page, "New value"), "my draft");
+  });
+
+  test.each(["a log-out", "a reload"])("%s ends the token", async (how) => {
+    const page = await world.open();
+    const [response] = await Promise.all([page.waitForResponse("**/authenticate"), logIn(page, "alice")]);
+    const alice = Object.assign(new Api(world.api.url), { token: (await response.json()).token });
+    await see(page, "motd");
+    expect(await alice.get("/app/motd")).toContain("Sunday");
+    await (how === "a reload" ? page.reload() : press(page, "Log out alice"));
+    await expect.poll(() => alice.get("/app/motd").catch(String)).toContain("invalid auth token");
+  });
+
+  test("a user without a password is not offered one, nor told that it was saved", async () => {
+    const name = "machine";
+    await world.api.call("auth/user/add", { name, password: "old" });
+    onTestFinished(async () => void (await world.api.call("auth/user/delete", { name })));
+    const page = await world.open("#/access", { user: "root" });
+    await allowChanges(page);
+    await press(page, "Edit the user machine");
+    await world.api.call("auth/user/delete", { name });
+    await world.api.call("auth/user/add", { name, options: { no_password: true } });
+    await submit(page, "Save", { Password: "new", Repeat: "new" });
+    await see(page, "machine cannot have a password");
+    await see(page, "delete the user and add it again");
+    expect(await page.getByLabel("Password").count()).toBe(0);
+  });
+
+  test("a watch keeps its prefix and its events when another permission is granted", async () => {
+    const page = await world.open("#/watch", { user: "alice" });
+    await see(page, "Watching");
+    await world.api.put("/app/granted", "before");
+    await see(page, "1 of 1 event");
+    await world.api.call("auth/role/grant", { name: "app", perm: prefixRange("/a/") });
+    onTestFinished(async () => {
+      await world.api.call("auth/role/revoke", { role: "app", ...prefixRange("/a/") });
+    });
+    await page.getByLabel("What you may read").waitFor();
+    await world.api.call("kv/deleterange", prefixRange("/app/granted"));
+    await seeRows(page, "Events", ["deleted /app/granted", "created /app/granted"]);
+    expect(await page.getByLabel("Under").inputValue()).toBe("/app/");
   });
 
   test("users and roles that the page makes have the rights that it says", async () => {

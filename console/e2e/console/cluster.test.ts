@@ -8,9 +8,9 @@ import type { Status } from "../../src/console/api/messages.ts";
 import type { Listed } from "../../src/console/cluster/overview.ts";
 import { TENET } from "../browser.ts";
 import { Api, base64, eventually } from "./api.ts";
-import { Cluster, freeUrl } from "./cluster.ts";
+import { Cluster, freeUrl, freeUrls } from "./cluster.ts";
 import { BULK_KEYS, bulkKey } from "./data.ts";
-import { allowChanges, audit, press, see, submit, useWorld } from "./harness.ts";
+import { allowChanges, audit, logIn, press, see, submit, useWorld } from "./harness.ts";
 
 const rowOf = (page: Page, name: string) => page.getByRole("row", { name: RegExp(`^${name} `) });
 const members = async (api: Api) =>
@@ -84,6 +84,18 @@ describe.each([false, true])("with authentication %s", (auth) => {
     });
   });
 
+  if (auth)
+    test("users and addresses have a table each, since both count the same requests", async () => {
+      const page = await open("#/activity");
+      const table = (name: string) => page.getByRole("table", { name: `Busiest ${name}` });
+      await eventually(async () => {
+        for (let get = 0; get < 20; get++) await world.api.get("/busy");
+        expect(await table("users").innerText()).toContain("root");
+      });
+      expect(await table("users").innerText()).not.toContain("127.0.0.1");
+      await see(table("addresses"), "127.0.0.1");
+    });
+
   test("the leader is moved, also from the console of a follower", async () => {
     const page = await open("#/members");
     for (const name of [(await leaderOf(world.api)) === "m2" ? "m3" : "m2", "m1"]) {
@@ -102,12 +114,35 @@ describe.each([false, true])("with authentication %s", (auth) => {
     const fields = { Name: "m4", "Peer URL": await freeUrl(), "Client URL": await freeUrl() };
     await submit(page, "Add as learner", { ...fields, Name: "m2" });
     await see(page, "There is a member m2 already");
-    await insist(page, () => submit(page, "Add as learner", fields), "Now start m4");
+    await submit(page, "Add as learner", { ...fields, "Client URL": `${fields["Client URL"]}/v3` });
+    await see(page, "Give only scheme, host and port");
+    const slashed = {
+      ...fields,
+      "Peer URL": `${fields["Peer URL"]}/`,
+      "Client URL": `${fields["Client URL"]}/`,
+    };
+    await insist(page, () => submit(page, "Add as learner", slashed), "Now start m4");
     const line = await page.getByRole("dialog").locator("code").innerText();
     await press(page, "Close");
-    await page.getByRole("button", { name: /^Promote/ }).click();
-    await see(page, /cannot be promoted.\s+It does not answer/);
+    await page.reload();
+    if (auth) await logIn(page, "root");
+    await allowChanges(page);
+    await page.getByRole("button", { name: /^How to start/ }).click();
+    await page.getByLabel("Name").fill("m4");
+    await page.getByLabel("Client URL").fill(fields["Client URL"]);
+    expect(await page.getByRole("dialog").locator("code").innerText()).toBe(line);
+    await press(page, "Close");
 
+    // The machine still has the data of an earlier member of this name.
+    const [peer, client] = await freeUrls(2);
+    added.add("m4", client!, [
+      "--name=m4",
+      `--listen-peer-urls=${peer}`,
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
+    ]);
+    await added.ready();
+    await added.kill("m4");
     added.add("m4", fields["Client URL"], line.replaceAll("'", "").match(/--\S+/g)!);
     await rowOf(page, "m4")
       .filter({ hasText: "learner" })
@@ -172,11 +207,21 @@ describe.each([false, true])("on three members of its own, with authentication %
 
   test("an alarm is explained with its commands, and disarmed", async () => {
     const [member] = await members(world.api);
+    await world.api.put("history", "");
     await world.api.call("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: member!.ID });
     const page = await open("#/members");
     await see(page, RegExp(`${member!.name} .*has no space left`));
     await see(page, `etcdctl --endpoints=${world.api.url}${auth ? " --user=root" : ""} alarm disarm`);
+    await see(page, "No space is left: puts are rejected");
+    await see(page.getByRole("banner"), "Alarm");
+    expect(await page.innerText("main")).not.toContain("may fail");
     expect(await audit(page)).toEqual([]);
+    await page.keyboard.type("gm");
+    await see(page, "Delete the keys that are not needed");
+    expect(await page.getByRole("button", { name: "Compact…" }).isEnabled()).toBe(true);
+    await page.getByLabel("Revisions to keep").fill("-3");
+    await see(page, "Give a whole number of at least 1");
+    await page.goBack();
     await press(page, "Disarm…");
     await submit(page, "Disarm");
     await see(page, "No alarms");
@@ -201,4 +246,18 @@ describe.each([false, true])("on three members of its own, with authentication %
     await see(page, "The quorum is lost");
     expect(await audit(page)).toEqual([]);
   });
+
+  if (auth)
+    test("a log-in without a quorum says that it waits, and then what is wrong", async () => {
+      for (const name of ["m2", "m3"]) await world.cluster.kill(name);
+      await expect
+        .poll(async () => (await world.api.call<Status>("maintenance/status")).leader)
+        .toBeUndefined();
+      const page = await world.open();
+      await page.route("**/authenticate", (route) =>
+        see(page, "Waiting for the cluster").then(() => route.fallback()),
+      );
+      await logIn(page, "root");
+      await see(page.getByRole("alert"), /No leader.*start the members that are down/);
+    });
 });

@@ -46,6 +46,13 @@ export class Cluster {
     if (process.kill("SIGKILL")) await once(process, "exit");
   }
 
+  /** Stops a member without closing its connections, until the returned function is called. */
+  freeze(name: string): () => void {
+    const { process } = this.#members.get(name)!;
+    process.kill("SIGSTOP");
+    return () => void process.kill("SIGCONT");
+  }
+
   restart(name: string) {
     const member = this.#members.get(name)!;
     member.process = this.#spawn(member.flags);

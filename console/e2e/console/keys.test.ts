@@ -216,8 +216,7 @@ describe.each([false, true])("writing, with authentication %s", (auth) => {
     await world.api.put(key, json(5, 3), lease);
     await submit(page, "Save");
     await see(page, "collide in 1 place");
-    await editor(page, "New value").focus();
-    for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+    await page.getByLabel("Take theirs").press("Space");
     await submit(page, "Save");
     await see(page, "Version 5");
     expect(await world.api.get(key)).toBe(json(5, 3));

@@ -1,7 +1,7 @@
 // Watches, leases, locks and elections.
 
 import type { Page } from "playwright-core";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { hexId } from "../../src/console/ui/format.ts";
 import { base64 } from "./api.ts";
 import { enqueue } from "./data.ts";
@@ -88,10 +88,10 @@ describe.each([false, true])("with authentication %s", (auth) => {
     await queue("lock").toEqual(
       like(RegExp(`holds\\s+${hexId(first)}`), RegExp(`no. 1\\s+${hexId(second)}`)),
     );
-    await queue("vote").toEqual(like(/leads\s+north/, /no. 1\s+south/));
+    await queue("vote").toEqual(like(/oldest\s+north/, /no. 2\s+south/));
     await queue("no-lock").toEqual([]);
     await world.api.call("lease/revoke", { ID: first });
-    await queue("vote").toEqual(like(/leads\s+south/));
+    await queue("vote").toEqual(like(/oldest\s+south/));
     await world.api.call("lease/revoke", { ID: second });
   });
 });
@@ -124,6 +124,18 @@ describe("on a member of its own", () => {
     });
     await see(page, "may be missing");
     await rows(page).toEqual(like(/kept/, /meanwhile/, /before/));
+  });
+
+  test("neither a watch nor Members looks well on a frozen member", async () => {
+    const [watch, members] = [await world.open("#/watch"), await world.open("#/members")];
+    await see(watch, "Watching");
+    await see(members, "No member may fail");
+    const thaw = world.cluster.freeze("m1");
+    onTestFinished(thaw);
+    await see(watch.getByRole("main").getByRole("status"), "No connection");
+    await see(members.getByRole("alert"), "does not answer");
+    thaw();
+    await see(watch, "Watching");
   });
 
   test("a flood of events keeps the newest, and says how many were dropped", async () => {

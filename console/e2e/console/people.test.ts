@@ -1,8 +1,7 @@
 // Keyboard, palette, links, settings and empty states.
 
-import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { TENET } from "../browser.ts";
+import { runLine } from "./browsing.ts";
 import { audit, press, see, useWorld } from "./harness.ts";
 
 describe.each([false, true])("with authentication %s", (auth) => {
@@ -85,7 +84,7 @@ describe("without a log-in", () => {
     await press(page, "Copy the command");
     await see(page, "Copied");
     const line = await page.evaluate(() => navigator.clipboard.readText());
-    execFileSync("bash", ["-c", `etcdctl() { "$0" ctl "$@"; }; ${line}`, TENET]);
+    runLine(line);
     await see(page.getByRole("option"), "/it's new/hello");
   });
 

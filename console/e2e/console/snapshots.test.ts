@@ -1,33 +1,26 @@
 // Snapshot files, opened and compared with the live data.
 
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { promisify } from "node:util";
-import { describe, expect, onTestFinished, test } from "vitest";
-import { TENET } from "../browser.ts";
-import { passwordOf } from "./api.ts";
-import { deleteAll, putMany, seeDifference, seeRows, useWriter, valuesUnder } from "./browsing.ts";
+import { describe, expect, test } from "vitest";
+import {
+  deleteAll,
+  putMany,
+  saveSnapshot,
+  seeDifference,
+  seeRows,
+  useWriter,
+  valuesUnder,
+} from "./browsing.ts";
 import { audit, press, see, submit } from "./harness.ts";
 
 describe.each([false, true])("with authentication %s", (auth) => {
   const { world, newPrefix, open } = useWriter(auth);
-
-  async function saveSnapshot(): Promise<string> {
-    const folder = mkdtempSync(join(tmpdir(), "tenet-snapshot-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const flags = [`--endpoints=${world.api.url}`, ...(auth ? [`--user=root:${passwordOf("root")}`] : [])];
-    await promisify(execFile)(TENET, ["ctl", ...flags, "snapshot", "save", join(folder, "backup.db")]);
-    return join(folder, "backup.db");
-  }
 
   test("a snapshot is compared with the live keys, and restores them", async () => {
     const prefix = newPrefix();
     await putMany(world.api, 2100, (index) => `${prefix}${index}`);
     await world.api.put(`${prefix}long`, "x".repeat(300_000));
     await deleteAll(world.api, `${prefix}999`);
-    const [before, file] = [await valuesUnder(world.api, prefix), await saveSnapshot()];
+    const [before, file] = [await valuesUnder(world.api, prefix), await saveSnapshot(world.api)];
     await world.api.putAll([
       [`${prefix}1`, "other"],
       [`${prefix}2`, "value 2"],

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { localTime, type Timeline } from "../../src/console/time/timeline.ts";
-import { eventually } from "./api.ts";
+import { eventually, type Api } from "./api.ts";
 import {
   deleteAll,
   editor,
@@ -16,6 +16,16 @@ import {
   valuesUnder,
 } from "./browsing.ts";
 import { audit, press, see, submit, useWorld } from "./harness.ts";
+
+/** The time of the member's first sample that has a revision. */
+const timeOfSample = (api: Api, written: string) =>
+  eventually(async () => {
+    const { moments } = await api.call<Timeline>("browse/timeline");
+    return Number(moments!.find(({ revision }) => Number(revision) >= Number(written))!.unix_s) * 1000;
+  });
+
+/** The field for a time leaves out zero seconds. */
+const asTyped = (unixMs: number) => localTime(unixMs).replace(" ", "T").replace(/:00$/, "");
 
 describe.each([false, true])("with authentication %s", (auth) => {
   const { world, newPrefix, open } = useWriter(auth);
@@ -44,18 +54,14 @@ describe.each([false, true])("with authentication %s", (auth) => {
     const prefix = newPrefix();
     const first = await world.api.put(`${prefix}old`, "first");
     const second = await world.api.put(`${prefix}old`, "second");
-    const sampledMs = await eventually(async () => {
-      const { moments } = await world.api.call<Timeline>("browse/timeline");
-      return Number(moments!.find(({ revision }) => Number(revision) >= Number(second))!.unix_s) * 1000;
-    });
+    const sampledMs = await timeOfSample(world.api, second);
     await deleteAll(world.api, prefix);
     await world.api.put(`${prefix}new`, "third");
     const page = await open(`#/keys?prefix=${prefix}`);
     await press(page, "As of now");
     await page.getByLabel("Time").fill("2001-01-01T00:00");
     await see(page, "does not know the revision of that time");
-    // The field leaves out zero seconds.
-    await submit(page, "Show", { Time: localTime(sampledMs).replace(" ", "T").replace(/:00$/, "") });
+    await submit(page, "Show", { Time: asTyped(sampledMs) });
     await item(page, "old").click();
     await see(editor(page, "Value"), "second");
     expect(await item(page, "new").count()).toBe(0);
@@ -81,13 +87,18 @@ describe.each([false, true])("with authentication %s", (auth) => {
     await press(page, "To now");
     await see(page, "1 created, 1 changed, 1 deleted");
     await press(page, "Undo these changes");
-    await seeRows(page, "What will happen", [`Overwrite ${prefix}a`, `Bring back ${prefix}b`]);
+    await seeRows(page, "What will happen", [
+      `Bring back ${prefix}b`,
+      `Overwrite ${prefix}a`,
+      `Leave out ${prefix}c`,
+    ]);
     expect(await audit(page)).toEqual([]);
     await page.getByLabel("Delete 1 key created since").check();
     await world.api.put(`${prefix}a`, "quicker");
     await submit(page, "Restore");
     await see(page, "Nothing was restored");
     expect(await valuesUnder(world.api, prefix)).toEqual(["quicker", "new c", "same"]);
+    await page.getByLabel("Include 1 key written after what you saw").check();
     await submit(page, "Restore");
     await see(page, "Restored 3 keys");
     expect(await valuesUnder(world.api, prefix)).toEqual(["old a", "old b", "same"]);
@@ -154,13 +165,25 @@ describe("at the limits", () => {
     await see(page.getByRole("alert"), "Choose a later revision");
   });
 
-  test("a restore that is too large for one transaction is not begun", async () => {
+  test("a restore of more keys than one transaction takes has several", async () => {
     for (let index = 0; index < 17; index++) await world.api.put(`many/${index}`, "");
     await deleteAll(world.api, "many/");
     const page = await world.open("#/changes?only=deleted");
     await press(page, "Bring all back");
     await submit(page, "Allow changes");
-    await see(page, "more than the 16 keys of one transaction");
-    expect(await page.getByRole("button", { name: "Restore", exact: true }).isDisabled()).toBe(true);
+    await see(page, "This takes 2 transactions");
+    await submit(page, "Restore");
+    await see(page, "Restored 17 keys");
+    expect(await keysUnder(world.api, "many/")).toHaveLength(17);
+  });
+
+  test("a time before the compaction is called compacted", async () => {
+    const sampledMs = await timeOfSample(world.api, await world.api.put("key", "early"));
+    await world.api.call("kv/compaction", { revision: await world.api.put("key", "late") });
+    const page = await world.open("#/keys");
+    await press(page, "As of now");
+    await page.getByLabel("Time").fill(asTyped(sampledMs));
+    await see(page, "The history of that time was dropped by the compaction");
+    expect(await page.getByRole("button", { name: "Show", exact: true }).isDisabled()).toBe(true);
   });
 });

@@ -41,6 +41,10 @@ export const TOP_ROWS_MAX = 10;
 export const LEASED_KEYS_POLL_MS = 10_000;
 /** The time after which a member that is asked for its state counts as silent. */
 export const PROBE_MS = 15_000;
+/** The time after which pages no longer show a member as well, while they wait for its state. */
+export const SILENT_MS = 5000;
+/** The revisions that a watch catches up on after it was interrupted. */
+export const REPLAYED_REVISIONS_MAX = 100_000n;
 
 // Limits of the pages for keys, values, their past, and snapshots.
 
@@ -63,7 +67,18 @@ export const YAML_CHARS_MAX = 128 * 1024;
 /** The levels of JSON that are indented. */
 export const INDENT_LEVELS_MAX = 40;
 /** The lines of a value that is merged line by line, which may take quadratic time. */
-export const MERGE_LINES_MAX = 3000;
+export const MERGE_LINES_MAX = 20_000;
+/** The collisions of a merge that are chosen one by one. */
+export const COLLISIONS_MAX = 200;
+/** The bytes of an argument that Linux passes to a program. */
+export const ARGUMENT_BYTES_MAX = 128 * 1024 - 1;
+/** The characters of a key that a heading or a sentence shows. */
+export const NAME_CHARS_MAX = 160;
+/** The keys and the bytes of a restore, which the page holds in memory. */
+export const RESTORED_KEYS_MAX = 100_000;
+export const RESTORED_BYTES_MAX = 256 * 1024 * 1024;
+/** The bytes of the values that are read at once, where their sizes are known. */
+export const READ_BYTES_MAX = 4 * 1024 * 1024;
 /** The live keys in the ranges that guard a restore. All writes wait while they are compared. */
 export const GUARDED_KEYS_MAX = 100_000;
 /** The keys of a snapshot, and of the cluster, that are compared. */

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Choice from "../../design/Choice.svelte";
   import { parse, prefixEnd, toWire } from "../api/bytes.ts";
-  import { call } from "../api/client.ts";
+  import { change } from "../api/client.ts";
   import Form from "../ui/Form.svelte";
   import { checkRole } from "./conflict.ts";
   import type { Directory } from "./directory.ts";
@@ -35,7 +35,7 @@
       throw new Error("The range is empty. Give an end that sorts after its first key.");
     const request = { name: role, perm };
     await checkRole(role, seen);
-    await call("auth/role/grant", request);
+    await change("auth/role/grant", request);
   }
 </script>
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
   import { toWire } from "../api/bytes.ts";
-  import { call } from "../api/client.ts";
+  import { change } from "../api/client.ts";
   import { confirmed } from "../shell/dialogs.svelte.ts";
   import Change from "../ui/Change.svelte";
   import Form from "../ui/Form.svelte";
@@ -17,23 +17,23 @@
   let isGranting = $state(false);
   let role = $state("");
 
-  async function takeAway(name: string, action: string, what: string, change: () => Promise<unknown>) {
+  async function takeAway(name: string, action: string, what: string, send: () => Promise<unknown>) {
     const seen = { users, roles };
     const holders = holdersOf(name, seen);
     const text = holders ? `This takes effect at once for ${holders}.` : "No user has this role.";
     await confirmed(
       { title: `${action} ${what}?`, text, action, danger: true },
-      () => checkRole(name, seen).then(change),
+      () => checkRole(name, seen).then(send),
       "The roles were changed.",
     );
     changed();
   }
 
   const remove = (name: string) =>
-    takeAway(name, "Delete", `the role ${name}`, () => call("auth/role/delete", { role: name }));
+    takeAway(name, "Delete", `the role ${name}`, () => change("auth/role/delete", { role: name }));
   const revoke = (name: string, grant: Grant) =>
     takeAway(name, "Revoke", `${describeKeys(grant)} from ${name}`, () =>
-      call("auth/role/revoke", { role: name, key: toWire(grant.key), range_end: toWire(grant.end) }),
+      change("auth/role/revoke", { role: name, key: toWire(grant.key), range_end: toWire(grant.end) }),
     );
 </script>
 
@@ -84,7 +84,7 @@
   title="Add a role"
   action="Add"
   bind:open={isAdding}
-  submit={() => call("auth/role/add", { name: role }).then(changed)}
+  submit={() => change("auth/role/add", { name: role }).then(changed)}
 >
   <label class="labelled">Name <input class="field" required bind:value={role} /></label>
 </Form>

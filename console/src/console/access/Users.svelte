@@ -1,7 +1,7 @@
 <!-- The users: adding and deleting them, their passwords and their roles. -->
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
-  import { call } from "../api/client.ts";
+  import { change } from "../api/client.ts";
   import { confirmed, toast } from "../shell/dialogs.svelte.ts";
   import { href } from "../shell/router.svelte.ts";
   import { session } from "../shell/session.svelte.ts";
@@ -26,6 +26,9 @@
   /** Whether root would lock itself out without this user, or without its role root. */
   const isNeeded = (name: string) => session.authEnabled && (name === ROOT || name === session.user);
 
+  const isCertificateOnly = (name: string, all = users) =>
+    all.some((user) => user.name === name && user.isCertificateOnly);
+
   function edit(name = "", had: string[] = []) {
     draft = { isNew: !name, name, password: "", repeated: "", had, wanted: [...had] };
     open = true;
@@ -38,6 +41,11 @@
     const added = wanted.filter((role) => !had.includes(role));
     const seen = { users: [{ name, roles: had }], roles };
     const now = await readDirectory();
+    // The cluster would accept such a password, and drop it.
+    if (!isNew && checked.password && isCertificateOnly(name, now.users)) {
+      checked.password = checked.repeated = "";
+      throw new Error(`Nothing was changed: ${name} cannot have a password. Save again for the roles alone.`);
+    }
     const found = differences(seen, now, [...(isNew ? [] : [rolesOfUser(name)]), ...added.map(grantsOfRole)]);
     if (!found) return;
     const theirs = isNew ? [] : now.users.find((user) => user.name === name)?.roles;
@@ -54,17 +62,17 @@
     const { isNew, name, password, had, wanted } = draft;
     if (password !== draft.repeated) throw new Error("The passwords differ. Type both again.");
     await checkDraft();
-    if (isNew) await call("auth/user/add", { name, password, options: { no_password: !password } });
+    if (isNew) await change("auth/user/add", { name, password, options: { no_password: !password } });
     draft.isNew = false;
     for (const role of wanted.filter((role) => !had.includes(role))) {
-      await call("auth/user/grant", { user: name, role });
+      await change("auth/user/grant", { user: name, role });
       draft.had = [...draft.had, role];
     }
     for (const role of had.filter((role) => !wanted.includes(role))) {
-      await call("auth/user/revoke", { name, role });
+      await change("auth/user/revoke", { name, role });
       draft.had = draft.had.filter((other) => other !== role);
     }
-    if (!isNew && password) await call("auth/user/changepw", { name, password });
+    if (!isNew && password) await change("auth/user/changepw", { name, password });
     draft.password = draft.repeated = "";
     toast(`The user ${name} was saved.`);
   }
@@ -80,7 +88,7 @@
     const deleteAsSeen = async () => {
       const found = differences(seen, await readDirectory(), [rolesOfUser(name)]);
       if (found) throw conflict(found);
-      await call("auth/user/delete", { name });
+      await change("auth/user/delete", { name });
     };
     await confirmed(question, deleteAsSeen, `The user ${name} was deleted.`);
     changed();
@@ -93,9 +101,12 @@
     <Change onclick={() => edit()}><Icon name="plus" />Add a user</Change>
   </div>
   <Table label="Users" columns={["User", "Roles", ""]}>
-    {#each users as { name, roles } (name)}
+    {#each users as { name, roles, isCertificateOnly } (name)}
       <tr>
-        <th scope="row"><a href={href("access", { user: name })}>{name}</a></th>
+        <th scope="row">
+          <a href={href("access", { user: name })}>{name}</a>
+          {#if isCertificateOnly}<span class="badge soft">no password</span>{/if}
+        </th>
         <td>{roles.join(", ") || "–"}</td>
         <td class="actions">
           <Change plain label="Edit the user {name}" onclick={() => edit(name, roles)}>
@@ -121,19 +132,31 @@
   {#if draft.isNew}<label class="labelled">
       Name <input class="field" required autocomplete="off" bind:value={draft.name} />
     </label>{/if}
-  <label class="labelled">
-    Password
-    <input
-      class="field"
-      type="password"
-      autocomplete="new-password"
-      placeholder={draft.isNew ? "Empty for a user of client certificates" : "Empty to keep it"}
-      bind:value={draft.password}
-    />
-  </label>
-  <label class="labelled">
-    Repeat it <input class="field" type="password" autocomplete="new-password" bind:value={draft.repeated} />
-  </label>
+  {#if !draft.isNew && isCertificateOnly(draft.name)}
+    <p>
+      This user was added without a password, for client certificates, and cannot get one. For a password,
+      delete the user and add it again.
+    </p>
+  {:else}
+    <label class="labelled">
+      Password
+      <input
+        class="field"
+        type="password"
+        autocomplete="new-password"
+        placeholder={draft.isNew ? "Empty for client certificates only, for good" : "Empty to keep it"}
+        bind:value={draft.password}
+      />
+    </label>
+    <label class="labelled">
+      Repeat it <input
+        class="field"
+        type="password"
+        autocomplete="new-password"
+        bind:value={draft.repeated}
+      />
+    </label>
+  {/if}
   <div class="row" role="group" aria-label="Roles">
     <strong>Roles</strong>
     {#each roles as { name } (name)}

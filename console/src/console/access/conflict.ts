@@ -20,7 +20,7 @@ export const differences = (seen: Directory, now: Directory, facts: Fact[]) =>
   facts.flatMap((fact) => (fact(seen) === fact(now) ? [] : fact(now))).join(" ");
 
 export const conflict = (found: string, remedy = "Repeat your change if you still want it.") =>
-  new Error(`Nothing was changed: someone else was quicker. ${found} ${remedy}`);
+  new Error(`Nothing was changed: the page was out of date. ${found} ${remedy}`);
 
 export function rolesOfUser(name: string): Fact {
   return ({ users }) => {

@@ -5,14 +5,19 @@ import { session } from "../shell/session.svelte.ts";
 import { EVERYTHING, ROOT, toGrant, type Grant, type Permission } from "./rights.ts";
 
 export interface Directory {
-  users: { name: string; roles: string[] }[];
+  users: { name: string; roles: string[]; isCertificateOnly?: boolean }[];
   roles: { name: string; grants: Grant[] }[];
 }
 
 export async function readDirectory(signal?: AbortSignal): Promise<Directory> {
   const get = (path: string, request = {}) =>
     call<{ users?: string[]; roles?: string[]; perm?: Permission[] }>(`auth/${path}`, request, signal);
-  const readUser = async (name: string) => ({ name, roles: (await get("user/get", { name })).roles ?? [] });
+  const caller = await call<{ users_without_password?: string[] }>("overview/caller", {}, signal);
+  const readUser = async (name: string) => ({
+    name,
+    roles: (await get("user/get", { name })).roles ?? [],
+    isCertificateOnly: caller.users_without_password?.includes(name) ?? false,
+  });
   const readRole = async (name: string) => ({
     name,
     grants: name === ROOT ? [EVERYTHING] : ((await get("role/get", { role: name })).perm ?? []).map(toGrant),

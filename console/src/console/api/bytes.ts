@@ -62,9 +62,9 @@ export function prefixRange(prefix: Bytes): { key: string; range_end: string } {
   return { key: toWire(prefix || "\0"), range_end: toWire(prefixEnd(prefix)) };
 }
 
-/** Bytes as one argument for bash or zsh. */
+/** Bytes as one argument for bash or zsh. A program gets it only up to a zero byte. */
 export function shellWord(bytes: Bytes): string {
   if (/^[\w/.:,@%+-]+$/.test(bytes)) return bytes;
   const text = show(bytes);
-  return /['\\]/.test(text) ? `$'${text.replaceAll("'", "\\'")}'` : `'${text}'`;
+  return /['\\]/.test(text) ? `$'${text.replaceAll("'", "\\x27")}'` : `'${text}'`;
 }

@@ -21,13 +21,28 @@ export function onLoginNeeded(wait: () => Promise<void>) {
 }
 
 export async function authenticate(name: string, password: string) {
-  const response = await post("auth/authenticate", { name, password }, "");
+  // Without a leader this is rejected at once, and does not wait for its timeout.
+  const response = await post("auth/authenticate", { name, password }, { "grpc-metadata-hasleader": "true" });
   token = ((await response.json()) as { token: string }).token;
 }
 
-/** Calls the method at `/v3/<path>`. */
+/** Ends the token in the cluster. The call outlasts the page, so nobody learns of its failure. */
+export function endToken() {
+  if (token) void Promise.allSettled([post("overview/logout", {}, asCaller(), { keepalive: true })]);
+  token = "";
+}
+
+/** Calls the method at `/v3/<path>`, which changes nothing. */
 export function call<Response>(path: string, request: object = {}, signal?: AbortSignal) {
   return unary<Response>(path, request, () => signal);
+}
+
+/** As `call`, for a change. It may have happened although no answer came, and its error says so. */
+export function change<Response>(path: string, request: object) {
+  return call<Response>(path, request).catch((error) => {
+    if (error instanceof ApiError) error.isOfChange = true;
+    throw error;
+  });
 }
 
 /** As `call`, for a question about the state: a member that hangs must not go on to look well. */
@@ -37,7 +52,7 @@ export function probe<Response>(path: string) {
 
 /** Reads without a token while the page opens. The next equal call gets the result, also if it is an error. */
 export function callAhead<Response>(path: string, request: object = {}) {
-  const result = post(path, request, "", AbortSignal.timeout(PROBE_MS)).then(bodyOf);
+  const result = post(path, request, {}, { signal: AbortSignal.timeout(PROBE_MS) }).then(bodyOf);
   ahead?.set(path + JSON.stringify(request), result);
   return result as Promise<Response>;
 }
@@ -49,7 +64,7 @@ export function dropCallsAhead() {
 
 /** Calls a method with a stream of responses. The member sends only as fast as they are taken. */
 export async function* stream<Response>(path: string, request: object, signal?: AbortSignal) {
-  const response = await asUser(() => post(path, request, token, signal));
+  const response = await asUser(() => post(path, request, asCaller(), { signal: signal ?? null }));
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let rest = ""; ;) {
@@ -94,7 +109,8 @@ export async function* socket<Response>(path: string, request: object, signal?: 
 }
 
 function unary<Response>(path: string, request: object, signal: () => AbortSignal | undefined) {
-  const send = () => takeAhead(path, request) ?? post(path, request, token, signal()).then(bodyOf);
+  const send = () =>
+    takeAhead(path, request) ?? post(path, request, asCaller(), { signal: signal() ?? null }).then(bodyOf);
   return asUser(send) as Promise<Response>;
 }
 
@@ -106,6 +122,7 @@ function takeAhead(path: string, request: object) {
   return result;
 }
 
+const asCaller = () => (token ? { authorization: token } : {});
 const bodyOf = (response: Response): Promise<unknown> => response.json().catch(disconnected);
 
 async function asUser<T>(send: () => Promise<T>) {
@@ -122,12 +139,12 @@ async function asUser<T>(send: () => Promise<T>) {
   }
 }
 
-async function post(path: string, request: object, authorization: string, signal?: AbortSignal) {
+async function post(path: string, request: object, headers: object, options: RequestInit = {}) {
   const response = await fetch(`/v3/${path}`, {
     method: "POST",
-    headers: { "content-type": "application/json", ...(authorization && { authorization }) },
+    headers: { "content-type": "application/json", ...headers },
     body: JSON.stringify(request),
-    signal: signal ?? null,
+    ...options,
   }).catch(disconnected);
   if (response.ok) return response;
   const text = await response.text().catch(disconnected);

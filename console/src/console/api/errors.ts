@@ -7,6 +7,8 @@ const UNAVAILABLE = 14;
 
 export class ApiError extends Error {
   readonly code: number;
+  /** Whether its call was to change something. */
+  isOfChange = false;
 
   constructor(code: number, message: string) {
     super(message);
@@ -25,8 +27,12 @@ export function needsLogin(error: unknown): boolean {
   );
 }
 
+/** The errors that leave open whether a change has happened. */
+const UNCERTAIN = /does not answer|timed out|deadline exceeded|leader changed|server stopped|^HTTP 5/;
+
 const REMEDIES: [RegExp, string][] = [
   [/does not answer/, "Check that it runs and that you can reach it, or open the console of another member."],
+  [/no password user/, "This user has only a client certificate. For a password, root must add it anew."],
   [/authentication failed/, "Check both. Root can set a new password with etcdctl user passwd."],
   [/permission denied/, "Your roles do not allow this. Access shows what they do; root can grant more."],
   [/has been compacted/, "Choose a later revision. Older data is only in snapshots."],
@@ -35,7 +41,7 @@ const REMEDIES: [RegExp, string][] = [
   [/no leader|leader changed/, "Try again in a moment. If it lasts, start the members that are down."],
   [
     /timed out|deadline exceeded/,
-    "A change may still have happened. Check that, and Members, before you repeat it.",
+    "The cluster may lack a quorum. Start the members that are down, and try again.",
   ],
   [/too many requests/, "The cluster is overloaded. Activity shows who sends the most."],
   [/too many operations/, "Choose fewer keys, or raise --max-txn-ops."],
@@ -69,8 +75,7 @@ export function explain(error: unknown): { cause: string; remedy: string } {
     return { cause: first, remedy: rest.join(" ") };
   }
   const known = REMEDIES.find(([pattern]) => pattern.test(message));
-  return {
-    cause,
-    remedy: known?.[1] ?? "Check what you entered and try again. The member's log may say more.",
-  };
+  const remedy = known?.[1] ?? "Check what you entered and try again. The member's log may say more.";
+  const isUncertain = error.isOfChange && UNCERTAIN.test(message);
+  return { cause, remedy: isUncertain ? `${remedy} The change may still have happened.` : remedy };
 }

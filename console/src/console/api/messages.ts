@@ -51,4 +51,6 @@ export interface Status {
   dbSize?: string;
   dbSizeInUse?: string;
   dbSizeQuota?: string;
+  /** Among others the alarms, in words. */
+  errors?: string[];
 }

@@ -28,7 +28,7 @@
   const DEPTHS = [1, 2, 3, 4].map((value) => ({ value, text: String(value) }));
   const KINDS = ["reads", "writes"] as const;
 
-  const depth = $derived(Number(route.get("depth")) || 2);
+  const depth = $derived(DEPTHS.find(({ text }) => text === route.get("depth"))?.value ?? 2);
   const top = resource((signal) => call<Top>("insight/top", { depth, limit: TOP_ROWS_MAX }, signal), {
     everyMs: POLL_MS,
   });
@@ -54,6 +54,16 @@
   {#each KINDS as kind (kind)}<td class="number">{count(rate(requests?.[kind]))}</td>{/each}
 {/snippet}
 
+{#snippet callers(column: string, label: string, rows: Counted[])}
+  <Table {label} columns={[column, "Reads/s", "Writes/s"]}>
+    {#each rows.filter(({ name }) => name) as caller (caller.name)}
+      <tr><td class="caller">{caller.name}</td>{@render rates(caller)}</tr>
+    {:else}
+      <tr><td class="soft" colspan="3">No requests in this time.</td></tr>
+    {/each}
+  </Table>
+{/snippet}
+
 <Frame title="Activity">
   {#snippet tools()}
     <span class="soft">Parts of a prefix</span>
@@ -76,13 +86,11 @@
       />
       <section class="card stack">
         <h2>Busiest callers</h2>
-        <Table label="Busiest callers" columns={["User or address", "Reads/s", "Writes/s"]}>
-          {#each [...users, ...clients].filter(({ name }) => name) as caller, index (index)}
-            <tr><td>{caller.name}</td>{@render rates(caller)}</tr>
-          {:else}
-            <tr><td class="soft" colspan="3">No requests in this time.</td></tr>
-          {/each}
-        </Table>
+        {#if users.some(({ name }) => name)}
+          {@render callers("User", "Busiest users", users)}
+          <p class="soft small">The same requests, by where they came from:</p>
+        {/if}
+        {@render callers("Address", "Busiest addresses", clients)}
       </section>
     </div>
     <div class="beside">
@@ -119,6 +127,10 @@
 </Frame>
 
 <style>
+  /* The columns of both tables line up. */
+  .caller {
+    width: 50%;
+  }
   .plain {
     margin-block: calc(-1 * var(--gap-2));
   }

@@ -1,6 +1,6 @@
 <!-- The alarms, and what the member finds wrong with the cluster, each with what mends it. -->
 <script lang="ts">
-  import { call } from "../api/client.ts";
+  import { change } from "../api/client.ts";
   import { confirmed } from "../shell/dialogs.svelte.ts";
   import { etcdctl, session } from "../shell/session.svelte.ts";
   import Change from "../ui/Change.svelte";
@@ -16,9 +16,11 @@
 
   const nameOf = ({ memberID = "0" }: Alarm) =>
     members.find(({ id }) => id === memberID)?.name ?? hexId(memberID);
-  /** The name of a member keeps its case. */
+  /** The name or URL of a member keeps its case. */
   const sentence = (text: string) =>
-    members.some(({ name }) => text.startsWith(name)) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+    text.startsWith("http") || members.some(({ name }) => text.startsWith(name))
+      ? text
+      : text.charAt(0).toUpperCase() + text.slice(1);
 
   async function disarm(alarm: Alarm) {
     const question = { title: `Disarm ${alarm.alarm} of ${nameOf(alarm)}?`, action: "Disarm" };
@@ -32,7 +34,7 @@
         : { text: "Writes are accepted again. Unless space was freed, the alarm returns with the next one." };
     await confirmed(
       { ...question, ...risk },
-      () => call("maintenance/alarm", { ...alarm, action: "DEACTIVATE" }),
+      () => change("maintenance/alarm", { ...alarm, action: "DEACTIVATE" }),
       "The alarm was disarmed.",
     );
     changed();

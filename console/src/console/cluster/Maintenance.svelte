@@ -1,9 +1,10 @@
 <!-- Compaction of the history, and a snapshot to a file. -->
 <script lang="ts">
-  import { call } from "../api/client.ts";
+  import { change } from "../api/client.ts";
   import { POLL_MS } from "../limits.ts";
   import { confirmed, mayChange } from "../shell/dialogs.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
+  import { href } from "../shell/router.svelte.ts";
   import { etcdctl } from "../shell/session.svelte.ts";
   import Bar from "../ui/Bar.svelte";
   import { plural, size } from "../ui/format.ts";
@@ -12,13 +13,17 @@
   import { readOverview } from "./overview.ts";
   import SaveSnapshot from "./SaveSnapshot.svelte";
 
+  const KEPT_REVISIONS = 1000;
+
   const overview = resource(readOverview, { everyMs: POLL_MS });
   const status = $derived(overview.value?.members.find(({ isSelf }) => isSelf)?.status);
   const newest = $derived(BigInt(overview.value?.header.revision ?? 1));
   const compacted = $derived(BigInt(overview.value?.compact_revision ?? 0));
   const oldest = $derived(compacted > 0n ? compacted : 1n);
-  let keep = $state(1000);
-  const target = $derived(Number.isSafeInteger(keep) && keep > 0 ? newest + 1n - BigInt(keep) : oldest);
+  const isFull = $derived(overview.value?.alarms?.some(({ alarm }) => alarm === "NOSPACE") ?? false);
+  let keep = $derived(isFull ? 1 : KEPT_REVISIONS);
+  const isValid = $derived(Number.isSafeInteger(keep) && keep > 0);
+  const target = $derived(isValid ? newest + 1n - BigInt(keep) : oldest);
 
   async function compact(event: SubmitEvent) {
     event.preventDefault();
@@ -33,7 +38,7 @@
     if (await mayChange())
       await confirmed(
         question,
-        () => call("kv/compaction", { revision }),
+        () => change("kv/compaction", { revision }),
         `Compacted at revision ${revision}.`,
       );
     overview.reload();
@@ -42,6 +47,13 @@
 
 <Frame title="Maintenance">
   <Problem error={overview.error} />
+  {#if isFull}
+    <p class="card">
+      <strong class="bad">No space is left, so puts are rejected.</strong> Delete the keys that are not
+      needed, compact, and then disarm the alarm under <a href={href("members")}>Members</a>. If all keys are
+      needed, raise <code>--quota-backend-bytes</code> or free the disk.
+    </p>
+  {/if}
   <div class="beside">
     <form class="card stack" aria-busy={overview.loading} onsubmit={compact}>
       <h2>Compaction</h2>
@@ -62,9 +74,15 @@
           </label>
           <button class="button danger" disabled={target <= oldest}>Compact…</button>
         </div>
-        {#if target <= oldest}<p class="soft small">
-            That leaves nothing to drop: the history has {plural(newest - oldest + 1n, "revision")}.
-          </p>{/if}
+        {#if !isValid}
+          <p class="warn small" role="status">Give a whole number of at least 1.</p>
+        {:else if newest === oldest}
+          <p class="soft small">There is no history to drop. Deleting keys makes some.</p>
+        {:else if target <= oldest}
+          <p class="soft small">
+            The history has only {plural(newest - oldest + 1n, "revision")}. Keep fewer to drop some.
+          </p>
+        {/if}
       {/if}
     </form>
     <SaveSnapshot />

@@ -8,7 +8,13 @@
   import { makeLeader, promote, remove } from "./changes.ts";
   import type { Member } from "./overview.ts";
 
-  let { members, changed }: { members: Member[]; changed: () => void } = $props();
+  interface Props {
+    members: Member[];
+    changed: () => void;
+    /** Shows the line that starts a member. */
+    onstart: (id: string) => void;
+  }
+  let { members, changed, onstart }: Props = $props();
 
   const COLUMNS = ["Member", "Role", "Lag", "Version", "Data", "Disk p99", "Round trip", "Up for"];
 </script>
@@ -33,7 +39,11 @@
         <td class="number">{member.uptime_s ? duration(Number(member.uptime_s) * 1000) : "–"}</td>
         {#if session.isRoot}
           <td class="actions">
-            {#if !member.isVoter}
+            {#if !member.member.name}
+              <button class="button" aria-label="How to start {name}" onclick={() => onstart(member.id)}>
+                How to start
+              </button>
+            {:else if !member.isVoter}
               <Change label="Promote {name}" onclick={() => promote(member).then(changed)}>Promote</Change>
             {:else if member.isUp && !member.isLeader}
               <Change plain label="Make leader: {name}" onclick={() => makeLeader(member).then(changed)}>

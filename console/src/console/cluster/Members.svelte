@@ -1,8 +1,11 @@
 <!-- The health of the cluster: its quorum, what to mend, and each member. -->
 <script lang="ts">
+  import Sheet from "../../design/Sheet.svelte";
+  import { unreachable } from "../api/errors.ts";
   import { POLL_MS } from "../limits.ts";
   import { resource } from "../shell/resource.svelte.ts";
   import { session } from "../shell/session.svelte.ts";
+  import { useStatus } from "../shell/status.ts";
   import Frame from "../ui/Frame.svelte";
   import Problem from "../ui/Problem.svelte";
   import AddMember from "./AddMember.svelte";
@@ -11,27 +14,43 @@
   import MemberTable from "./MemberTable.svelte";
   import { readOverview } from "./overview.ts";
   import Quorum from "./Quorum.svelte";
+  import { identities } from "./start.ts";
+  import StartLine from "./StartLine.svelte";
 
   const overview = resource(readOverview, { everyMs: POLL_MS });
+  const status = useStatus();
+  const error = $derived(overview.error ?? (status().isReachable ? undefined : unreachable()));
+  /** The id of the member whose start line is shown. */
+  let starting = $state("");
+  const added = $derived(overview.value?.members.find(({ id }) => id === starting));
+
+  function onadded(id: string) {
+    starting = id;
+    overview.reload();
+  }
 </script>
 
 <Frame title="Members">
   {#snippet tools()}
-    {#if session.isRoot && overview.value}<AddMember
-        members={overview.value.members}
-        changed={overview.reload}
-      />{/if}
+    {#if session.isRoot && overview.value}<AddMember members={overview.value.members} {onadded} />{/if}
   {/snippet}
   <!-- An old report is not shown: it would call a cluster healthy of which nothing is known. -->
-  {#if overview.error}
-    <Problem error={overview.error} />
+  {#if error}
+    <Problem {error} />
   {:else if overview.value}
-    {const { members } = $derived(overview.value)}
-    <Quorum {members} />
-    <MemberTable {members} changed={overview.reload} />
+    {const { members, alarms = [] } = $derived(overview.value)}
+    <Quorum {members} {alarms} />
+    <MemberTable {members} changed={overview.reload} onstart={(id) => (starting = id)} />
     <Advice overview={overview.value} changed={overview.reload} />
     <Latency {members} />
   {:else}
     <p class="soft" aria-busy="true">Asking the members…</p>
   {/if}
 </Frame>
+
+<Sheet
+  title="Now start {identities.get(starting)?.name || 'the new member'}"
+  bind:open={() => added !== undefined, () => (starting = "")}
+>
+  {#if added}<StartLine {added} members={overview.value!.members} />{/if}
+</Sheet>

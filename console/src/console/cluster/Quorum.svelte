@@ -2,11 +2,11 @@
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
   import { tally, verdict } from "./guards.ts";
-  import type { Member } from "./overview.ts";
+  import type { Alarm, Member } from "./overview.ts";
 
-  let { members }: { members: Member[] } = $props();
+  let { members, alarms }: { members: Member[]; alarms: Alarm[] } = $props();
 
-  const { tone, title, text } = $derived(verdict(members));
+  const { tone, title, text } = $derived(verdict(members, alarms));
   const rank = ({ isLeader, isUp }: Member) => Number(isLeader) + Number(isUp);
   const groups = $derived.by(() => {
     const voters = members.filter(({ isVoter }) => isVoter).sort((a, b) => rank(b) - rank(a));
@@ -40,7 +40,7 @@
               <span class={["disc", isUp ? "good" : "bad", { leader: isLeader }]}>
                 <Icon name={isLeader ? "crown" : isUp ? "check" : "close"} />
               </span>
-              <span class="cut">{name}</span>
+              <span class="cut" title={name}>{name}</span>
             </div>
           {/each}
         </div>

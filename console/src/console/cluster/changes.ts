@@ -1,6 +1,6 @@
 // Changes of members. Each is checked against fresh reports before its question, and again after it.
 
-import { call } from "../api/client.ts";
+import { change } from "../api/client.ts";
 import { attempt, confirm, toast, type Question } from "../shell/dialogs.svelte.ts";
 import { etcdctl } from "../shell/session.svelte.ts";
 import { hexId } from "../ui/format.ts";
@@ -24,7 +24,7 @@ export const makeLeader = ({ id, name }: Member) =>
       text: "Writes pause during the transfer, and those under way may have to be repeated.",
       action: "Move the leader",
     }),
-    run: () => call("overview/move-leader", { targetID: id }),
+    run: () => change("overview/move-leader", { targetID: id }),
   });
 
 export const promote = ({ id, name }: Member) =>
@@ -37,7 +37,7 @@ export const promote = ({ id, name }: Member) =>
       action: "Promote",
       command: etcdctl(`member promote ${hexId(id)}`),
     }),
-    run: () => call("cluster/member/promote", { ID: id }),
+    run: () => change("cluster/member/promote", { ID: id }),
   });
 
 export const remove = ({ id, name }: Member) =>
@@ -52,7 +52,7 @@ export const remove = ({ id, name }: Member) =>
       type: name,
       command: etcdctl(`member remove ${hexId(id)}`),
     }),
-    run: () => call("cluster/member/remove", { ID: id }),
+    run: () => change("cluster/member/remove", { ID: id }),
   });
 
 function afterwards(members: Seat[]): string {

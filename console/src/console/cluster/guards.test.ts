@@ -23,6 +23,15 @@ test.each([
   ["fff", "There is no leader"],
 ])("%s: %s", (letters, title) => expect(verdict(seats(letters)).title).toBe(title));
 
+test("an alarm outweighs spare members, but not a lost quorum", () => {
+  const alarms = [{ alarm: "NOSPACE" }];
+  expect(verdict(seats("Lff"), alarms)).toMatchObject({
+    tone: "bad",
+    title: "No space is left: puts are rejected",
+  });
+  expect(verdict(seats("fdd"), alarms).title).toBe("The quorum is lost");
+});
+
 test.each([
   ["fLs", /^$/],
   ["dLs", /^$/],

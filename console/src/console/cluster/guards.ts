@@ -2,9 +2,15 @@
 
 import { BEHIND_MAX } from "../limits.ts";
 import { count, plural } from "../ui/format.ts";
-import type { Member } from "./overview.ts";
+import type { Alarm, Member } from "./overview.ts";
 
 export type Seat = Pick<Member, "name" | "isUp" | "isVoter" | "isLeader" | "isSelf" | "behind">;
+
+/** What each alarm means for clients, the worst first. */
+const ALARMS: Record<string, string> = {
+  CORRUPT: "The data is corrupt: writes are rejected",
+  NOSPACE: "No space is left: puts are rejected",
+};
 
 export function tally(members: Seat[]) {
   const voters = members.filter(({ isVoter }) => isVoter);
@@ -13,7 +19,10 @@ export function tally(members: Seat[]) {
   return { voters: voters.length, up, quorum, spare: up - quorum };
 }
 
-export function verdict(members: Seat[]): { tone: string; title: string; text: string } {
+export function verdict(
+  members: Seat[],
+  alarms: Alarm[] = [],
+): { tone: string; title: string; text: string } {
   const { voters, up, quorum, spare } = tally(members);
   if (voters === 0)
     return {
@@ -24,6 +33,8 @@ export function verdict(members: Seat[]): { tone: string; title: string; text: s
   const text = `${up} of ${plural(voters, "voter")} ${up === 1 ? "answers" : "answer"}, and a write needs ${quorum}.`;
   if (spare < 0) return { tone: "bad", title: "The quorum is lost", text };
   if (!members.some(({ isLeader }) => isLeader)) return { tone: "bad", title: "There is no leader", text };
+  const alarm = Object.keys(ALARMS).find((name) => alarms.some(({ alarm }) => alarm === name));
+  if (alarm) return { tone: "bad", title: ALARMS[alarm]!, text: `The alarm ${alarm} is raised. ${text}` };
   if (spare === 0)
     return { tone: "warn", title: up < voters ? "No further member may fail" : "No member may fail", text };
   return { tone: "good", title: `${spare === 1 ? "One member" : `${spare} members`} may fail`, text };

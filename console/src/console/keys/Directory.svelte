@@ -12,9 +12,9 @@
   import Restore from "../time/Restore.svelte";
   import Change from "../ui/Change.svelte";
   import CommandLine from "../ui/CommandLine.svelte";
-  import { plural } from "../ui/format.ts";
+  import { abridge, plural } from "../ui/format.ts";
   import Problem from "../ui/Problem.svelte";
-  import { commandFor } from "./commands.ts";
+  import { commandFor, getCommand } from "./commands.ts";
   import { currentPrefix, readable } from "./scope.ts";
   import { reading, under } from "./span.ts";
   import { remove } from "./store.ts";
@@ -45,7 +45,7 @@
     const [doomed, seen] = [under(prefix), revision];
     const isSure = await confirm({
       title: `Delete ${keys}?`,
-      text: `This deletes everything under ${show(prefix)}. It stays in the history until the next compaction.`,
+      text: `This deletes everything under ${abridge(show(prefix))}. It stays in the history until the next compaction.`,
       action: "Delete all",
       danger: true,
       type: show(prefix),
@@ -57,7 +57,7 @@
   }
 </script>
 
-<h2 class={{ mono: prefix }}>{show(prefix) || "All keys"}</h2>
+<h2 class={{ mono: prefix }}>{abridge(show(prefix)) || "All keys"}</h2>
 <Problem error={counted.error} retry={onchange} />
 <p class="soft">
   {counted.value ? keys : "Keys"} at revision {revision}. Choose one to see its value and its history.
@@ -86,7 +86,7 @@
     </Change>
   {/if}
 </div>
-<CommandLine command={commandFor("get --prefix --keys-only", prefix, past)} />
+<CommandLine command={getCommand(prefix, past, "--prefix", "--keys-only")} />
 
 <style>
   h2.mono {

@@ -15,11 +15,11 @@
   import Change from "../ui/Change.svelte";
   import CommandLine from "../ui/CommandLine.svelte";
   import Empty from "../ui/Empty.svelte";
-  import { count, hexId } from "../ui/format.ts";
+  import { abridge, count, hexId } from "../ui/format.ts";
   import Problem from "../ui/Problem.svelte";
   import Value from "../values/Value.svelte";
-  import { commandFor } from "./commands.ts";
-  import Edit from "./Edit.svelte";
+  import { commandFor, getCommand } from "./commands.ts";
+  import { drafts } from "./draft.svelte.ts";
   import KeyName from "./KeyName.svelte";
   import { only } from "./span.ts";
   import { readKey, remove } from "./store.ts";
@@ -30,15 +30,20 @@
     { value: "", text: "Value" },
     { value: "history", text: "History" },
   ];
-  const found = resource((signal) => readKey(key, revision, signal), { everyMs: POLL_MS });
+  const found = resource(
+    (signal) => {
+      void drafts.saves;
+      return readKey(key, revision, signal);
+    },
+    { everyMs: POLL_MS },
+  );
   const kv = $derived(found.value);
   const value = $derived(fromWire(kv?.value));
   const written = $derived(kv?.mod_revision);
   const view = $derived(route.get("view"));
   const isWritable = $derived(kv && !revision && session.may("write", key));
-  let edit: Edit;
 
-  const beginEdit = () => edit.begin(key, kv ?? null);
+  const beginEdit = () => drafts.begin(key, kv ?? null);
 
   function changed() {
     found.reload();
@@ -49,7 +54,7 @@
     const [doomed, seen] = [only(key), written ?? "0"];
     const isSure = await confirm({
       title: "Delete this key?",
-      text: `${show(key)} can be brought back from its history until the next compaction.`,
+      text: `${abridge(show(key))} can be brought back from its history until the next compaction.`,
       action: "Delete the key",
       danger: true,
       command: commandFor("del", key),
@@ -98,11 +103,9 @@
     {#if kv.lease}· <a href={href("leases", { id: hexId(kv.lease) })}>lease {hexId(kv.lease)}</a>{/if}
   </p>
   <Value {key} {value} />
-  <CommandLine command={commandFor("get", key, revision)} />
+  <CommandLine command={getCommand(key, revision)} />
 {:else if kv === null}
   <Empty title={revision ? `No such key at revision ${revision}` : "No such key"}>
     If it was deleted after the last compaction, its history can bring it back.
   </Empty>
 {/if}
-
-<Edit bind:this={edit} onsaved={changed} />

@@ -5,7 +5,7 @@
   let { key }: { key: Bytes } = $props();
 </script>
 
-<span class="mono cut"><bdi dir="ltr">{show(key)}</bdi></span>
+<span class="mono cut" title={show(key)}><bdi dir="ltr">{show(key)}</bdi></span>
 
 <style>
   span {

@@ -2,12 +2,13 @@
 <script lang="ts">
   import { show, type Bytes } from "../api/bytes.ts";
   import Copy from "../ui/Copy.svelte";
+  import { abridge } from "../ui/format.ts";
 
   let { key }: { key: Bytes } = $props();
 </script>
 
 <div>
-  <h2 class="mono">{show(key)}</h2>
+  <h2 class="mono">{abridge(show(key))}</h2>
   <Copy text={show(key)} label="Copy the key" />
 </div>
 

@@ -2,13 +2,13 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import Icon from "../../design/Icon.svelte";
-  import { parse, shellWord, show } from "../api/bytes.ts";
+  import { parse, show } from "../api/bytes.ts";
   import { call } from "../api/client.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { mayChange } from "../shell/dialogs.svelte.ts";
   import { resource, type Resource } from "../shell/resource.svelte.ts";
   import { href, route } from "../shell/router.svelte.ts";
-  import { etcdctl, session } from "../shell/session.svelte.ts";
+  import { session } from "../shell/session.svelte.ts";
   import { useStatus } from "../shell/status.ts";
   import Moment from "../time/Moment.svelte";
   import Change from "../ui/Change.svelte";
@@ -16,8 +16,9 @@
   import { plural } from "../ui/format.ts";
   import Frame from "../ui/Frame.svelte";
   import Problem from "../ui/Problem.svelte";
+  import { examplePut } from "./commands.ts";
   import Directory from "./Directory.svelte";
-  import Edit from "./Edit.svelte";
+  import { drafts } from "./draft.svelte.ts";
   import Key from "./Key.svelte";
   import Panes from "./Panes.svelte";
   import { separatorOf } from "./row.ts";
@@ -32,15 +33,15 @@
   const key = $derived(parse(route.get("key")));
   const dir = $derived(parse(route.get("dir")) || prefix);
   const mayCreate = $derived(!revision && session.grants.some(({ write }) => write));
-  let edit: Edit;
 
-  const loaded: Resource<Tree> = resource((signal) =>
-    Tree.load(
+  const loaded: Resource<Tree> = resource(async (signal) => {
+    void drafts.saves;
+    return Tree.load(
       { span: readable(prefix), separator, revision, call, signal },
       prefix,
       untrack(() => loaded.value),
-    ),
-  );
+    );
+  });
   const tree = $derived(loaded.value);
   const status = useStatus();
   const newer = $derived(tree ? BigInt(status().header.revision) - BigInt(tree.source.revision) : 0n);
@@ -52,12 +53,7 @@
 
   function create() {
     const parent = key.lastIndexOf(separator);
-    edit.begin(key && parent >= 0 ? key.slice(0, parent + separator.length) : dir, null);
-  }
-
-  function created(key: string) {
-    route.set({ key: show(key), dir: null, view: null });
-    loaded.reload();
+    drafts.begin(key && parent >= 0 ? key.slice(0, parent + separator.length) : dir, null);
   }
 
   useCommands(() => [
@@ -87,11 +83,9 @@
   {#if tree?.rows === 0 && !key}
     <Empty
       title="No keys{prefix && ` under ${show(prefix)}`}{revision && ` at revision ${revision}`}"
-      command={revision ? undefined : etcdctl(`put ${shellWord(`${prefix || "/"}greeting`)} hello`)}
+      command={revision ? undefined : examplePut(prefix)}
     >
-      {revision
-        ? "Choose another moment, or a shorter prefix."
-        : "Paste the line below into a shell, and its key appears here."}
+      {revision ? "Choose another moment, or a shorter prefix." : "Put a key, and it appears here."}
       <a href={href("changes", { prefix: show(prefix), only: "deleted" })}>Find deleted keys</a>
     </Empty>
   {:else if tree}
@@ -125,5 +119,3 @@
     </Panes>
   {/if}
 </Frame>
-
-<Edit bind:this={edit} onsaved={created} />

@@ -12,6 +12,11 @@
   const choose = (prefix: string) => route.set({ prefix, key: null, dir: null });
   let field: HTMLInputElement;
 
+  // The default depends on the user's rights. In the address, it stays when they change.
+  $effect(() => {
+    if (prefix && !route.get("prefix")) route.set({ prefix: show(prefix) }, { replace: true });
+  });
+
   useCommands(() => [{ title: "Type a prefix", key: "p", run: () => field.select() }]);
 </script>
 

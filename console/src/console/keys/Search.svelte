@@ -14,6 +14,7 @@
   import Key from "./Key.svelte";
   import KeyEnd from "./KeyEnd.svelte";
   import Panes from "./Panes.svelte";
+  import { patternOf } from "./pattern.ts";
   import Scope from "./Scope.svelte";
   import { currentPrefix, readable } from "./scope.ts";
   import { RunningSearch } from "./search.svelte.ts";
@@ -29,15 +30,15 @@
   let round = $state(0);
   let search = $state.raw<RunningSearch>();
   let field: HTMLInputElement;
+  const target = $derived(TARGETS.find(({ value }) => value === route.get("in"))?.value ?? "");
   const key = $derived(parse(route.get("key")));
   const revision = $derived(route.get("rev"));
 
   $effect(() => {
     void round;
     const query = {
-      pattern: route.get("q"),
-      target: route.get("in").toUpperCase() || "BOTH",
-      regex: route.get("regex") !== "",
+      ...patternOf(route.get("q"), route.get("regex") !== ""),
+      target: target.toUpperCase() || "BOTH",
       ignore_case: !route.get("case"),
     };
     const begun = query.pattern ? new RunningSearch(query, readable(currentPrefix()), revision) : undefined;
@@ -82,7 +83,7 @@
     <Choice
       label="Search in"
       options={TARGETS}
-      value={route.get("in")}
+      value={target}
       choose={(target) => route.set({ in: target, q: typed })}
     />
     {#each SWITCHES as [name, text] (name)}

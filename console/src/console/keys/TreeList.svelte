@@ -91,7 +91,7 @@
       {#if child?.isBranch}<Icon name={isOpen ? "down" : "right"} />{/if}
     </span>
     {#if child}
-      <span class="name mono cut">{nameOf(branch, child)}</span>
+      <span class="name mono cut" title={nameOf(branch, child)}>{nameOf(branch, child)}</span>
       {#if child.isBranch}<span class="soft small figures">{plural(child.keys, "key")}</span>{/if}
       <span class="bytes soft small figures" title="Stored size of keys and values">
         {bytesOf(child)}

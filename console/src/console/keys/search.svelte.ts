@@ -48,9 +48,9 @@ export class RunningSearch {
   /** Searches on, up to the end or for one batch of matches. */
   async run() {
     [this.state, this.error, this.#abort] = ["running", undefined, new AbortController()];
-    const request = { ...this.#query, span: reading(this.#rest, this.#revision), limit: LIST_BATCH };
     const before = this.searched;
     try {
+      const request = { ...this.#query, span: reading(this.#rest, this.#revision), limit: LIST_BATCH };
       for await (const step of stream<SearchResponse>("browse/search", request, this.#abort.signal)) {
         if (step.matches) this.matches = this.matches.concat(step.matches);
         this.searched = before + Number(step.searched ?? 0);

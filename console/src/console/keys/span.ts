@@ -21,12 +21,20 @@ export function overlap(a: Span, b: Span): Span | undefined {
 
 export const bounds = ({ key, end }: Span) => ({ key: toWire(key), range_end: toWire(end) });
 
+export const isRevision = (text: string) => /^[1-9]\d{0,17}$/.test(text);
+
+/** A revision as a request has it. It may come from a link; an empty one leaves the choice to the member. */
+export function onWire(revision: string): string {
+  if (!revision || isRevision(revision)) return revision || "0";
+  throw new Error("The revision in this link is not a whole number above 0. Choose a moment above.");
+}
+
 /**
  * The fields of a read; an empty revision means the newest. It is serializable, so that keys can be
  * looked at without a quorum. Every change is guarded, so a stale read does no harm.
  */
 export const reading = (span: Span, revision = "") => ({
   ...bounds(span),
-  revision: revision || "0",
+  revision: onWire(revision),
   serializable: true,
 });

@@ -1,7 +1,7 @@
 // Reads of single keys, and writes that happen only if nobody else was quicker.
 
 import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
-import { call } from "../api/client.ts";
+import { call, change } from "../api/client.ts";
 import type { KeyValue, RangeResponse, TxnResponse } from "../api/messages.ts";
 import { bounds, reading, type Span } from "./span.ts";
 
@@ -33,7 +33,7 @@ export const isNotAfter = (span: Span, revision: string) => ({
 
 /** Puts a key, which keeps its lease, if it is still as it was seen. Otherwise returns what it is now. */
 export async function save(key: Bytes, value: Bytes, seen: KeyValue | null) {
-  const { succeeded = false, responses } = await call<TxnResponse>("kv/txn", {
+  const { succeeded = false, responses } = await change<TxnResponse>("kv/txn", {
     compare: [isAt(key, seen?.mod_revision ?? "0")],
     success: [
       { request_put: { key: toWire(key), value: toWire(value), ignore_lease: Boolean(seen?.lease) } },
@@ -45,7 +45,7 @@ export async function save(key: Bytes, value: Bytes, seen: KeyValue | null) {
 
 /** Deletes the keys of a span, unless one was put after the revision that was seen. */
 export async function remove(span: Span, seen: string) {
-  const { succeeded } = await call<TxnResponse>("kv/txn", {
+  const { succeeded } = await change<TxnResponse>("kv/txn", {
     compare: [isNotAfter(span, seen)],
     success: [{ request_delete_range: bounds(span) }],
   });

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { show } from "../api/bytes.ts";
   import { href } from "../shell/router.svelte.ts";
+  import { abridge } from "../ui/format.ts";
   import Difference from "../values/Difference.svelte";
   import type { Seen } from "./feed.svelte.ts";
 
@@ -12,7 +13,7 @@
 
 <section aria-label="The chosen event">
   <p>
-    <a class="mono" href={href("keys", { key: show(event.key) })}>{show(event.key)}</a>
+    <a class="mono" href={href("keys", { key: show(event.key) })}>{abridge(show(event.key))}</a>
     was {event.kind} at revision {event.revision}.
   </p>
   <Difference key={event.key} read={async () => [before, after]} />

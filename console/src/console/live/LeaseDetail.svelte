@@ -1,11 +1,13 @@
 <!-- One lease: its countdown, all its keys, and the button that revokes it. -->
 <script lang="ts">
   import { show } from "../api/bytes.ts";
+  import { commandFor } from "../keys/commands.ts";
+  import KeyEnd from "../keys/KeyEnd.svelte";
   import { POLL_MS } from "../limits.ts";
   import { confirmed } from "../shell/dialogs.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
   import { go } from "../shell/router.svelte.ts";
-  import { etcdctl, session } from "../shell/session.svelte.ts";
+  import { session } from "../shell/session.svelte.ts";
   import Change from "../ui/Change.svelte";
   import { duration, plural } from "../ui/format.ts";
   import Problem from "../ui/Problem.svelte";
@@ -24,7 +26,7 @@
       text: `This deletes its ${plural(seen.length, "key")} at once. Its client loses the locks and elections that it holds with it.`,
       action: "Revoke",
       danger: true,
-      command: etcdctl(`lease revoke ${hex}`),
+      command: commandFor("lease revoke", hex),
     };
     await confirmed(question, () => revokeLease(id, seen), "The lease was revoked.");
     lease.reload();
@@ -55,7 +57,7 @@
       count={keys.length}
       onopen={(index) => go("keys", { key: show(keys[index]!) })}
     >
-      {#snippet row(index)}<span class="mono cut">{show(keys[index]!)}</span>{/snippet}
+      {#snippet row(index)}<KeyEnd key={keys[index]!} />{/snippet}
     </VirtualList>
   {/if}
 </section>

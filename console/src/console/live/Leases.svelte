@@ -1,6 +1,6 @@
 <!-- All leases with their countdowns. Only those in view are asked for their time and keys. -->
 <script lang="ts">
-  import { show } from "../api/bytes.ts";
+  import KeyEnd from "../keys/KeyEnd.svelte";
   import { LEASED_KEYS_POLL_MS, POLL_MS } from "../limits.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
@@ -60,7 +60,7 @@
           <span class="mono id">{hexId(ids[index]!)}</span>
           {#if lease}<Countdown {lease} />{/if}
           {#if lease?.keys?.[0]}
-            <span class="mono cut">{show(lease.keys[0])}</span>
+            <KeyEnd key={lease.keys[0]} />
             {#if lease.keys.length > 1}<span class="soft small cut">
                 and {count(lease.keys.length - 1)} more
               </span>{/if}
@@ -83,7 +83,7 @@
     flex: 0 0 18ch;
   }
   @media (width < 36rem) {
-    .cut {
+    .id ~ :global(.cut) {
       display: none;
     }
   }

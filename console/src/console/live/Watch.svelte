@@ -2,12 +2,15 @@
 <script lang="ts">
   import Choice from "../../design/Choice.svelte";
   import Icon from "../../design/Icon.svelte";
-  import { parse, shellWord, show } from "../api/bytes.ts";
+  import { parse, show } from "../api/bytes.ts";
+  import { commandFor, waitingCommand } from "../keys/commands.ts";
+  import KeyEnd from "../keys/KeyEnd.svelte";
   import Scope from "../keys/Scope.svelte";
   import { currentPrefix, readable } from "../keys/scope.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
-  import { etcdctl } from "../shell/session.svelte.ts";
+  import { session } from "../shell/session.svelte.ts";
+  import { outageOf, useStatus } from "../shell/status.ts";
   import Copy from "../ui/Copy.svelte";
   import Empty from "../ui/Empty.svelte";
   import { clock, count, plural } from "../ui/format.ts";
@@ -15,7 +18,7 @@
   import Problem from "../ui/Problem.svelte";
   import VirtualList from "../ui/VirtualList.svelte";
   import EventDetail from "./EventDetail.svelte";
-  import { Feed, type Seen } from "./feed.svelte.ts";
+  import { feedOf } from "./feed.svelte.ts";
   import { preview } from "./preview.ts";
 
   const KINDS = [
@@ -27,7 +30,12 @@
   const TONES = { created: "good", changed: "soft", deleted: "bad" };
 
   const prefix = $derived(currentPrefix());
-  const feed = $derived(new Feed(readable(prefix)));
+  const feed = $derived(feedOf(session.user, prefix));
+  const command = $derived(waitingCommand("watch --prefix", prefix));
+  const status = useStatus();
+  const state = $derived(
+    outageOf(status()) || (!feed.isConnected ? "Connecting" : feed.isPaused ? "Paused" : "Watching"),
+  );
   const events = $derived.by(() => {
     const [part, wanted] = [parse(route.get("filter")), route.get("kind")];
     return feed.events.filter(
@@ -35,11 +43,10 @@
     );
   });
   const dropped = $derived(feed.total - feed.waiting - feed.events.length);
-  let chosen = $state.raw<Seen>();
-  const selected = $derived(chosen ? events.indexOf(chosen) : -1);
+  const selected = $derived(feed.chosen ? events.indexOf(feed.chosen) : -1);
   let filter: HTMLInputElement;
 
-  $effect(() => feed.start());
+  $effect(() => feed.start(readable(prefix)));
 
   useCommands(() => [
     { title: feed.isPaused ? "Resume" : "Pause", key: "s", run: toggle },
@@ -49,19 +56,19 @@
 
   function toggle() {
     feed.isPaused = !feed.isPaused;
-    chosen = undefined;
+    feed.chosen = undefined;
   }
 
   function choose(index: number) {
     feed.isPaused = true;
-    chosen = events[index];
+    feed.chosen = events[index];
   }
 </script>
 
 <Frame title="Watch" fill>
   {#snippet tools()}
     <Scope />
-    <Copy text={etcdctl(`watch --prefix -- ${shellWord(prefix)}`)} label="Copy the etcdctl line" />
+    {#if command}<Copy text={command} label="Copy the etcdctl line" />{/if}
   {/snippet}
   <div class="row">
     <button class={["button", { main: feed.isPaused }]} onclick={toggle}>
@@ -82,8 +89,8 @@
       choose={(kind) => route.set({ kind })}
     />
     <button class="button plain" onclick={() => feed.clear()}>Clear</button>
-    <span role="status" class="badge {feed.isConnected && !feed.isPaused ? 'good' : 'warn'}">
-      {!feed.isConnected ? "Connecting" : feed.isPaused ? "Paused" : "Watching"}
+    <span role="status" class="badge {state === 'Watching' ? 'good' : 'warn'}">
+      {state}
     </span>
     <span class="soft small figures">
       {count(events.length)} of {plural(feed.total, "event")}
@@ -94,7 +101,8 @@
   <Problem error={feed.error} />
   {#if feed.gapBefore}
     <p class="warn">
-      Events before revision {feed.gapBefore} may be missing: they were compacted while the watch was interrupted.
+      Events before revision {feed.gapBefore} may be missing: they were compacted, or too many, while the watch
+      was interrupted.
     </p>
   {/if}
   <div class="card pane">
@@ -106,22 +114,22 @@
       >
         {#snippet row(index)}
           {const event = $derived(events[index]!)}
-          <span class="soft small figures wide">{clock(event.unixMs)}</span>
+          <span class="soft small figures wide">{event.unixMs ? clock(event.unixMs) : "earlier"}</span>
           <span class="soft small figures wide">rev {event.revision}</span>
           <span class="kind"><span class="badge {TONES[event.kind]}">{event.kind}</span></span>
-          <span class="mono cut">{show(event.key)}</span>
+          <KeyEnd key={event.key} />
           <span class="mono cut soft wide">{preview(event.value)}</span>
         {/snippet}
       </VirtualList>
     {:else if feed.events.length}
       <Empty title="No event passes the filter">It looks for the exact text in keys and values.</Empty>
     {:else}
-      <Empty title="No changes yet" command={etcdctl(`put -- ${shellWord(`${prefix}hello`)} world`)}>
-        Each change {prefix ? `under ${show(prefix)}` : "of any key"} appears here as it happens. Try it:
+      <Empty title="No changes yet" command={commandFor("put", `${prefix}hello`, "world")}>
+        Each change {prefix ? `under ${show(prefix)}` : "of any key"} appears here as it happens.
       </Empty>
     {/if}
   </div>
-  {#if chosen && selected >= 0}<EventDetail event={chosen} />{/if}
+  {#if feed.chosen && selected >= 0}<EventDetail event={feed.chosen} />{/if}
 </Frame>
 
 <style>
@@ -129,7 +137,7 @@
     flex: 0 0 5rem;
   }
   .mono {
-    flex: 1;
+    flex: 3;
   }
   @media (width < 48rem) {
     .wide {

@@ -1,7 +1,7 @@
 // Reads leases, as far as the rights of the user go.
 
 import { fromWire, show, toWire, type Bytes } from "../api/bytes.ts";
-import { call } from "../api/client.ts";
+import { call, change } from "../api/client.ts";
 import { isDenied } from "../api/errors.ts";
 import type { RangeResponse } from "../api/messages.ts";
 import { LEASED_KEYS_MAX } from "../limits.ts";
@@ -67,12 +67,15 @@ export async function revokeLease(id: string, seen: Bytes[]) {
       `Not revoked: ${what} was attached meanwhile. Look at the keys of the lease again first.`,
     );
   }
-  await call("lease/revoke", { ID: id });
+  await change("lease/revoke", { ID: id });
 }
 
 /** The reverse of `hexId`. */
 export function parseId(hex: string): string {
   const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(hex) ?? [];
-  if (!digits) throw new Error("A lease id has up to 16 hexadecimal digits. Choose one from the list.");
-  return `${sign}${BigInt(`0x${digits}`)}`;
+  const id = digits ? BigInt(`0x${digits}`) * (sign ? -1n : 1n) : undefined;
+  if (id !== undefined && id === BigInt.asIntN(64, id)) return String(id);
+  throw new Error(
+    "A lease id has up to 16 hexadecimal digits, and is at most 7fffffffffffffff. Choose one from the list.",
+  );
 }

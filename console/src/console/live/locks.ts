@@ -1,7 +1,8 @@
 // Finds locks and elections, and reads who waits.
 //
 // Both are queues of keys `<name>/<lease in hex>`, each attached to that lease. The key that was
-// created first holds the lock, or leads. In an election the keys have values.
+// created first holds the lock, or leads. In an election the keys have values, and so have those
+// of services that register under their lease: nothing tells the two apart.
 
 import { fromWire, prefixRange, type Bytes } from "../api/bytes.ts";
 import { call, stream } from "../api/client.ts";
@@ -14,7 +15,7 @@ import { readLease, type Lease } from "./leases.ts";
 
 export interface Queue {
   name: Bytes;
-  isElection: boolean;
+  hasValues: boolean;
   /** The holder and the first waiters, and the number of all. */
   entries: KeyValue[];
   length: number;
@@ -50,7 +51,7 @@ export class LockFinder {
       return [
         {
           name: this.#names[index]!,
-          isElection: entries.some(({ value }) => value),
+          hasValues: entries.some(({ value }) => value),
           entries,
           length: Number(count),
           lease,

@@ -24,7 +24,7 @@
   submit={() => (yes = true)}
 >
   <p>{question.text}</p>
-  {#if question.command}<CommandLine command={question.command} />{/if}
+  <CommandLine command={question.command} />
   {#if question.type}
     <label class="labelled">
       Type {question.type} to confirm

@@ -1,4 +1,4 @@
-<!-- The log-in. It covers the page, so that an unsaved edit survives the end of a token. -->
+<!-- The log-in. It takes the place of the page, whose view is in the address and whose drafts are kept. -->
 <script lang="ts">
   import { POLL_MS } from "../limits.ts";
   import Problem from "../ui/Problem.svelte";
@@ -8,14 +8,19 @@
   let name = $state(session.user);
   let password = $state("");
   let error = $state.raw<unknown>();
+  let busy = $state(false);
 
   // The log-in ends by itself if authentication is turned off.
   resource(() => session.refresh(), { everyMs: POLL_MS });
 
   function submit(event: SubmitEvent) {
     event.preventDefault();
-    error = undefined;
-    session.logIn(name, password).catch((failure) => (error = failure));
+    if (busy) return;
+    [busy, error] = [true, undefined];
+    session
+      .logIn(name, password)
+      .catch((failure) => (error = failure))
+      .finally(() => (busy = false));
   }
 </script>
 
@@ -25,7 +30,7 @@
   onclose={(event) => event.currentTarget.showModal()}
   {@attach (dialog) => dialog.showModal()}
 >
-  <form class="stack" onsubmit={submit}>
+  <form class="stack" aria-busy={busy} onsubmit={submit}>
     <img src="/lab/icon.svg" alt="" width="40" height="40" />
     <h1 id="login">Log in to Tenet</h1>
     <p class="soft">
@@ -47,7 +52,7 @@
       Password <input class="field" type="password" autocomplete="current-password" bind:value={password} />
     </label>
     <Problem {error} />
-    <button class="button main">Log in</button>
+    <button class="button main">{busy ? "Waiting for the cluster…" : "Log in"}</button>
     {#if session.user}<button type="button" class="button" onclick={session.logOut}>Change user</button>{/if}
     <p class="soft small">Nothing is stored: a reload logs you out.</p>
   </form>

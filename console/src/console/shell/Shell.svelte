@@ -3,6 +3,7 @@
   import Icon from "../../design/Icon.svelte";
   import Sheet from "../../design/Sheet.svelte";
   import type { Status } from "../api/messages.ts";
+  import Drafts from "../keys/Drafts.svelte";
   import { copy } from "../ui/Copy.svelte";
   import { dispatch, useCommands } from "./commands.svelte.ts";
   import Dialogs from "./Dialogs.svelte";
@@ -13,14 +14,16 @@
   import { href, route } from "./router.svelte.ts";
   import { session } from "./session.svelte.ts";
   import { settings, THEMES } from "./settings.svelte.ts";
-  import { provideStatus } from "./status.ts";
+  import { outageOf, provideStatus } from "./status.ts";
 
   let { status, isReachable }: { status: Status; isReachable: boolean } = $props();
   let palette = $state(false);
   let help = $state(false);
   let main: HTMLElement;
+  const hasAlarm = $derived(status.errors?.some((error) => /NOSPACE|CORRUPT/.test(error)));
+  const trouble = $derived(outageOf({ ...status, isReachable }) || (hasAlarm ? "Alarm" : ""));
 
-  provideStatus(() => status);
+  provideStatus(() => ({ ...status, isReachable }));
   useCommands(() => [
     {
       title: session.writable ? "Make read-only" : "Allow changes",
@@ -65,9 +68,7 @@
       </kbd>
     </button>
     <span role="status">
-      {#if !isReachable || !status.leader}
-        <a class="badge bad" href={href("members")}>{isReachable ? "No leader" : "No connection"}</a>
-      {/if}
+      {#if trouble}<a class="badge bad" href={href("members")}>{trouble}</a>{/if}
     </span>
     <span class="soft small figures wide">{location.host} · revision {status.header.revision}</span>
     <button
@@ -91,7 +92,10 @@
     </button>
   </header>
   <Navigation />
-  <main bind:this={main} tabindex="-1"><Outlet /></main>
+  <div class="content">
+    <Drafts />
+    <main bind:this={main} tabindex="-1"><Outlet /></main>
+  </div>
 </div>
 <Sheet title="Keyboard and display" bind:open={help}><Help /></Sheet>
 {#if palette}<Palette close={() => (palette = false)} />{/if}
@@ -126,8 +130,13 @@
     color: var(--ink-soft);
     font-weight: 400;
   }
+  .content {
+    display: flex;
+    flex-direction: column;
+  }
   main {
     position: relative;
+    flex: 1 1 0;
     overflow: auto;
     outline: none;
   }
@@ -147,6 +156,10 @@
     }
     .button {
       padding-inline: var(--gap-2);
+    }
+    [role="status"]:has(a) {
+      flex-basis: 100%;
+      order: 1;
     }
     .brand {
       width: auto;

@@ -13,7 +13,7 @@ export interface Question {
   /** A word that must be typed first. */
   type?: string;
   /** The line that does the same in a shell. */
-  command?: string;
+  command?: string | undefined;
 }
 
 class Dialogs {

@@ -67,13 +67,14 @@ class Session {
 
   /** Reads the rights anew. What depends on them runs again only if they have changed. */
   async refresh() {
-    const caller = { ...(await probe<Caller>("overview/caller")), header: undefined };
+    const answer = await probe<Caller>("overview/caller");
+    const caller = { ...answer, header: undefined, users_without_password: undefined };
     const isAnonymous = caller.auth_enabled && !caller.user;
     if (!isAnonymous && JSON.stringify(caller) !== JSON.stringify(this.#caller)) this.#caller = caller;
     if (!caller.auth_enabled) this.#resume();
   }
 
-  /** Loads the page anew, which drops the token and everything that was read with it. */
+  /** Loads the page anew, which ends the token and drops everything that was read with it. */
   logOut() {
     location.replace(location.pathname);
   }

@@ -102,6 +102,7 @@
         <Restore
           text="Restore from the snapshot"
           span={snapshot.span}
+          seen={revision}
           plan={(signal) => planFrom(snapshot, snapshot.span, signal)}
           ondone={compared.reload}
         />
@@ -110,6 +111,7 @@
     {#if items.length}
       <Differences
         {items}
+        seen={revision}
         describe={({ kind }) => MEANINGS[kind]}
         read={({ key }, signal) =>
           Promise.all([storedValue(snapshot, key), readValue(key, revision, signal)])}

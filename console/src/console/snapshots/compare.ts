@@ -5,7 +5,6 @@ import { call } from "../api/client.ts";
 import type { RangeResponse } from "../api/messages.ts";
 import { COMPARED_KEYS } from "../limits.ts";
 import { has, reading, type Span } from "../keys/span.ts";
-import { session } from "../shell/session.svelte.ts";
 import { checkFits, type Plan } from "../time/plan.ts";
 import { checkCount, digest, storedValue, type Snapshot } from "./snapshot.ts";
 
@@ -15,6 +14,7 @@ export interface Compared {
   kind: "created" | "changed" | "deleted" | "equal";
   /** The revision of the live key, or "0". */
   seen: string;
+  hasLease: boolean;
 }
 
 export const differs = ({ kind }: Compared) => kind !== "equal";
@@ -32,7 +32,7 @@ export async function compare(
     .sort()
     .reverse();
   const items: Compared[] = [];
-  const passDeleted = () => items.push({ key: stored.pop()!, kind: "deleted", seen: "0" });
+  const passDeleted = () => items.push({ key: stored.pop()!, kind: "deleted", seen: "0", hasLease: false });
   let revision = "";
   for (let rest = span, more = true; more;) {
     const page = await call<RangeResponse>(
@@ -47,7 +47,12 @@ export async function compare(
       while (stored.length && stored.at(-1)! < key) passDeleted();
       const old = stored.at(-1) === key && snapshot.keys.get(stored.pop()!);
       const isEqual = old && old.digest === digest(toArray(fromWire(kv.value)));
-      items.push({ key, kind: isEqual ? "equal" : old ? "changed" : "created", seen: kv.mod_revision });
+      items.push({
+        key,
+        kind: isEqual ? "equal" : old ? "changed" : "created",
+        seen: kv.mod_revision,
+        hasLease: Boolean(kv.lease),
+      });
     }
     [rest, more] = [{ ...span, key: `${items.at(-1)?.key}\0` }, page.more ?? false];
     progress?.(items.length);
@@ -62,11 +67,13 @@ export async function planFrom(snapshot: Snapshot, span: Span, signal: AbortSign
   const different = items.filter(differs);
   const puts = different.flatMap(({ key }) => snapshot.keys.get(key) ?? []);
   checkFits(
-    puts.length,
+    different.length,
     puts.reduce((sum, { length }) => sum + length, 0),
-    session,
   );
   const steps = [];
-  for (const { key, seen } of different) steps.push({ key, seen, value: await storedValue(snapshot, key) });
+  for (const { key, seen, hasLease } of different) {
+    const hadLease = snapshot.keys.get(key)?.hasLease ?? false;
+    steps.push({ key, seen, hadLease, hasLease, value: await storedValue(snapshot, key) });
+  }
   return { steps, revision };
 }

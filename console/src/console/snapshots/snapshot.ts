@@ -9,13 +9,16 @@ import { Bolt, damaged, part, viewOf, type Piece } from "./bolt.ts";
 /** The length of the name of a put. That of a deletion has one byte more. */
 const REVISION_BYTES = 17;
 const SHA256_BYTES = 32;
-/** The tags of key and value in a KeyValue. Its other fields are numbers. */
-const [KEY_TAG, VALUE_TAG] = [0x0a, 0x2a];
+/** The beginning of the file that Tenet keeps where etcd has its database. */
+const NOTE = "This is a data directory of Tenet";
+/** Tags of a KeyValue. All its fields but key and value are numbers. */
+const [KEY_TAG, VALUE_TAG, LEASE_TAG] = [0x0a, 0x2a, 0x30];
 
 export interface Stored {
   offset: number;
   length: number;
   digest: number;
+  hasLease: boolean;
 }
 
 export interface Snapshot {
@@ -29,15 +32,25 @@ export interface Snapshot {
 
 /** Reads the newest state of the keys of a span. */
 export async function readSnapshot(file: Blob, span: Span, signal: AbortSignal): Promise<Snapshot> {
+  if ((await file.slice(0, NOTE.length).text()) === NOTE)
+    throw new Error(
+      "This is member/snap/db of Tenet, which has no keys: they are in member/store. Take a snapshot of the running member with etcdctl snapshot save.",
+    );
   const keys = new Map<Bytes, Stored>();
   let last: Uint8Array | undefined;
   const hasKeys = await new Bolt(file, signal).walk("key", (name, record) => {
     if (name.length < REVISION_BYTES) throw damaged();
     last = name;
-    const { key, value } = decode(record);
+    const { key, value, hasLease } = decode(record);
     if (!has(span, key)) return;
     if (name.length > REVISION_BYTES) keys.delete(key);
-    else keys.set(key, { offset: value.offset, length: value.bytes.length, digest: digest(value.bytes) });
+    else
+      keys.set(key, {
+        offset: value.offset,
+        length: value.bytes.length,
+        digest: digest(value.bytes),
+        hasLease,
+      });
     checkCount(keys.size);
   });
   if (!hasKeys) throw new Error("This is a database of another program. Choose a snapshot of etcd or Tenet.");
@@ -68,8 +81,8 @@ export function digest(bytes: Uint8Array): number {
   return (high >>> 11) * 2 ** 32 + (low >>> 0);
 }
 
-function decode(record: Piece): { key: Bytes; value: Piece } {
-  const decoded = { key: "", value: part(record, 0, 0) };
+function decode(record: Piece): { key: Bytes; value: Piece; hasLease: boolean } {
+  const decoded = { key: "", value: part(record, 0, 0), hasLease: false };
   let at = 0;
   const varint = () => {
     for (let number = 0, scale = 1; at < record.bytes.length && scale < 2 ** 64; scale *= 128) {
@@ -81,6 +94,7 @@ function decode(record: Piece): { key: Bytes; value: Piece } {
   };
   while (at < record.bytes.length) {
     const [tag, length] = [varint(), varint()];
+    if (tag === LEASE_TAG) decoded.hasLease = length !== 0;
     if (tag === KEY_TAG) decoded.key = fromArray(part(record, at, length).bytes);
     else if (tag === VALUE_TAG) decoded.value = part(record, at, length);
     else continue;

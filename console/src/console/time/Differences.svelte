@@ -1,5 +1,5 @@
 <!-- Keys that differ between two states, beside the difference of the one in the address. -->
-<script lang="ts" generics="Item extends { key: string; kind: 'created' | 'changed' | 'deleted' | 'equal' }">
+<script lang="ts" generics="Item extends { key: string; kind: Kind }">
   import type { Snippet } from "svelte";
   import { parse, show, type Bytes } from "../api/bytes.ts";
   import KeyName from "../keys/KeyName.svelte";
@@ -9,14 +9,18 @@
   import { count } from "../ui/format.ts";
   import VirtualList from "../ui/VirtualList.svelte";
   import Difference from "../values/Difference.svelte";
-  import ChangeRow from "./ChangeRow.svelte";
+  import ChangeRow, { type Kind } from "./ChangeRow.svelte";
   import type { Plan } from "./plan.ts";
   import Restore from "./Restore.svelte";
 
   interface Props {
     /** At least one. */
     items: Item[];
+    /** The revision of the later state. */
+    seen: string;
     describe: (item: Item) => string;
+    /** Stands at the end of a row. */
+    note?: (item: Item) => string;
     read: (item: Item, signal: AbortSignal) => Promise<[Bytes | null, Bytes | null]>;
     /** Plans the return of one key to its earlier value. */
     plan: (item: Item, signal: AbortSignal) => Promise<Plan>;
@@ -24,26 +28,27 @@
     /** Stands beside the counts. */
     children?: Snippet;
   }
-  let { items, describe, read, plan, onrestored, children }: Props = $props();
+  let { items, seen, describe, note, read, plan, onrestored, children }: Props = $props();
 
-  const key = $derived(parse(route.get("key")));
-  const index = $derived(
-    key
-      ? Math.max(
-          0,
-          items.findIndex((item) => item.key === key),
-        )
-      : 0,
-  );
-  const chosen = $derived(items[index]!);
+  const key = $derived(parse(route.get("key")) || items[0]!.key);
+  const index = $derived(items.findIndex((item) => item.key === key));
+  const chosen = $derived(items[index]);
   const summary = $derived.by(() => {
-    const kinds = { created: 0, changed: 0, deleted: 0, equal: 0 };
+    const kinds = { created: 0, changed: 0, deleted: 0, transient: 0, equal: 0 };
     for (const { kind } of items) kinds[kind]++;
     return Object.entries(kinds)
-      .flatMap(([kind, keys]) => (keys ? `${count(keys)} ${kind}` : []))
+      .flatMap(([kind, keys]) =>
+        keys ? `${count(keys)} ${kind === "transient" ? "created and deleted" : kind}` : [],
+      )
       .join(", ");
   });
   const choose = (index: number) => route.set({ key: show(items[index]!.key) }, { replace: true });
+
+  /** The key goes into the address, so that the pane stays with it when it leaves the list. */
+  function restored() {
+    choose(index);
+    onrestored();
+  }
 </script>
 
 <Panes>
@@ -53,22 +58,34 @@
   {/snippet}
   {#snippet list()}
     <VirtualList label="Differences" count={items.length} bind:selected={() => index, choose}>
-      {#snippet row(at)}<ChangeRow key={items[at]!.key} kind={items[at]!.kind} />{/snippet}
+      {#snippet row(at)}
+        <ChangeRow key={items[at]!.key} kind={items[at]!.kind} note={note?.(items[at]!) ?? ""} />
+      {/snippet}
     </VirtualList>
   {/snippet}
-  <KeyName key={chosen.key} />
+  <KeyName {key} />
   <div class="row apart">
     <p class="soft small">
-      {describe(chosen)} · <a href={href("keys", { key: show(chosen.key), view: "history" })}>History</a>
+      {chosen ? describe(chosen) : "This key is not in the list, or no longer"} ·
+      <a href={href("keys", { key: show(key), view: "history" })}>History</a>
     </p>
-    {#if chosen.kind === "changed" || chosen.kind === "deleted"}
-      <Restore
-        text="Restore this key"
-        span={only(chosen.key)}
-        plan={(signal) => plan(chosen, signal)}
-        ondone={onrestored}
-      />
+    {#if chosen && chosen.kind !== "created" && chosen.kind !== "equal"}
+      {#key key}
+        <Restore
+          text="Restore this key"
+          span={only(key)}
+          {seen}
+          plan={(signal) => plan(chosen, signal)}
+          ondone={restored}
+        />
+      {/key}
     {/if}
   </div>
-  <Difference key={chosen.key} read={(signal) => read(chosen, signal)} />
+  {#if chosen}<Difference {key} read={(signal) => read(chosen, signal)} />{/if}
 </Panes>
+
+<style>
+  p {
+    flex: 1 1 14rem;
+  }
+</style>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Bytes } from "../api/bytes.ts";
   import { call } from "../api/client.ts";
-  import { commandFor } from "../keys/commands.ts";
+  import { getCommand } from "../keys/commands.ts";
   import { only } from "../keys/span.ts";
   import { readingKey, readValue } from "../keys/store.ts";
   import { resource } from "../shell/resource.svelte.ts";
@@ -15,7 +15,7 @@
   import Difference from "../values/Difference.svelte";
   import { planReturn, type KeyVersion } from "./changes.ts";
   import Restore from "./Restore.svelte";
-  import { localTime, readTimeline, timeOf } from "./timeline.ts";
+  import { readTimeline, whenOf } from "./timeline.ts";
 
   interface Props {
     key: Bytes;
@@ -80,7 +80,7 @@
           {!version ? "deleted" : version === "1" ? "created" : `version ${count(version)}`}
         </span>
         <span class="time soft small figures cut">
-          {localTime(timeOf(history.value!.timeline, mod_revision))}
+          {whenOf(history.value!.timeline, mod_revision)}
         </span>
       {/snippet}
     </VirtualList>
@@ -106,6 +106,7 @@
       <Restore
         text={chosen.version ? "Restore this value" : "Bring it back"}
         span={only(key)}
+        seen={versions[0]!.mod_revision}
         plan={(signal) => planReturn({ span: only(key), since: restored }, signal)}
         ondone={done}
       />
@@ -115,7 +116,7 @@
     <p class="soft small">Older versions were dropped by the compaction at revision {compacted}.</p>
   {/if}
   <Difference {key} {read} />
-  <CommandLine command={commandFor("get", key, restored)} />
+  <CommandLine command={getCommand(key, restored)} />
 {:else if history.value}
   <Empty title="No history">
     This key never existed, or a compaction has dropped it. A snapshot may still have it.

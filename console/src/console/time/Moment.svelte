@@ -1,11 +1,12 @@
 <!-- Chooses the revision in a parameter of the address, by its number or by a time. -->
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
+  import { isRevision } from "../keys/span.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { attempt } from "../shell/dialogs.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
   import Form from "../ui/Form.svelte";
-  import { localTime, readTimeline, revisionAt, timeOf, type Timeline } from "./timeline.ts";
+  import { isCompacted, localTime, readTimeline, revisionAt, timeOf, type Timeline } from "./timeline.ts";
 
   interface Props {
     label: string;
@@ -24,12 +25,14 @@
   let time = $state("");
   const chosen = $derived(route.get(name));
   const range = $derived({ min: timeline?.compact_revision ?? "1", max: timeline?.header.revision });
-  const firstSample = $derived(timeline?.moments?.[0]);
+  const firstSample = $derived(
+    timeline?.moments?.find((moment) => Number(moment.revision) >= Number(range.min)),
+  );
 
   const begin = () =>
     attempt(async () => {
       timeline = await readTimeline();
-      byRevision(chosen || timeline.header.revision);
+      byRevision(isRevision(chosen) ? chosen : timeline.header.revision);
       open = true;
     });
 
@@ -38,7 +41,8 @@
   }
 
   function byTime(typed: string) {
-    [revision, time] = [revisionAt(timeline!, Date.parse(typed)) ?? "", typed];
+    const unixMs = Date.parse(typed);
+    [revision, time] = [isCompacted(timeline!, unixMs) ? "" : (revisionAt(timeline!, unixMs) ?? ""), typed];
   }
 
   function choose(value: string) {
@@ -92,7 +96,13 @@
   />
   {#if time && !revision}
     <p class="warn" role="status">
-      This member does not know the revision of that time. Choose a later one, or a revision.
+      {#if isCompacted(timeline!, Date.parse(time))}
+        The history of that time was dropped by the compaction at revision {range.min}. Choose a later time,
+        or open a snapshot.
+      {:else}
+        This member does not know the revision of that time, which is before its start. Choose a later one, or
+        a revision.
+      {/if}
     </p>
   {/if}
   <p class="soft small">

@@ -2,12 +2,12 @@
 
 import { fromWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
-import type { TxnResponse } from "../api/messages.ts";
-import { LIST_BATCH } from "../limits.ts";
-import { reading, type Span } from "../keys/span.ts";
+import type { KeyValue, TxnResponse } from "../api/messages.ts";
+import { READ_BYTES_MAX, RESTORED_KEYS_MAX } from "../limits.ts";
+import { onWire, reading, type Span } from "../keys/span.ts";
 import { readingKey } from "../keys/store.ts";
 import { session } from "../shell/session.svelte.ts";
-import { count } from "../ui/format.ts";
+import type { Kind } from "./ChangeRow.svelte";
 import { checkFits, chunks, type Plan, type Step } from "./plan.ts";
 
 /** A revision of a key. A deletion has no version. */
@@ -19,12 +19,14 @@ export interface KeyVersion {
 
 export interface Change {
   key: Bytes;
-  kind: "created" | "changed" | "deleted";
-  /** A revision at which the key had its earlier value, and the stored bytes of that. */
+  kind: Kind;
+  /** A revision at which the key had its earlier value. */
   earlier: string;
-  earlierBytes: number;
   /** The revision of the last write or of the deletion. */
   written: string;
+  /** The stored sizes at both; zero where the key does not exist. */
+  earlierBytes: number;
+  writtenBytes: number;
 }
 
 interface Query {
@@ -42,12 +44,60 @@ interface ChangesResponse {
   next?: string;
 }
 
+/** The most by which the stored sizes of equal values differ: the revisions, the version and the lease. */
+const NUMBERS_BYTES = 48;
+
+/**
+ * Lists at least `wanted` keys that were written, if there are so many. Those that were created and
+ * deleted again are "transient", and those that have their earlier value are "equal".
+ */
+export async function listChanges(query: Query, wanted: number, signal: AbortSignal) {
+  const found = await readChanges(query, wanted, signal);
+  if (query.onlyDeleted) return found;
+  const { since, until } = found;
+  const span = { ...query.span, end: found.next || query.span.end };
+  const deleted = await readChanges({ span, since, until, onlyDeleted: true }, wanted, signal);
+  const next = deleted.next || found.next;
+  const known = new Set(found.changes.map(({ key }) => key));
+  const transient = deleted.changes.filter(({ key }) => !known.has(key));
+  for (const change of transient) change.kind = "transient";
+  const changes = found.changes.filter(({ key }) => !next || key < next).concat(transient);
+  const suspects = changes.filter(
+    (change) =>
+      change.kind === "changed" && Math.abs(change.earlierBytes - change.writtenBytes) <= NUMBERS_BYTES,
+  );
+  for await (const { change, before, after } of readSides(suspects, until, signal))
+    if (before!.value === after!.value) change.kind = "equal";
+  return { changes: changes.sort((a, b) => (a.key < b.key ? -1 : 1)), since, until, next };
+}
+
+/** Plans the return from the newest state to that at `since`, or the return of deleted keys. */
+export async function planReturn(query: Omit<Query, "until">, signal: AbortSignal): Promise<Plan> {
+  const { changes, until } = await readChanges(query, RESTORED_KEYS_MAX + 1, signal);
+  checkFits(
+    changes.length,
+    changes.reduce((sum, { earlierBytes }) => sum + earlierBytes, 0),
+  );
+  const steps: Step[] = [];
+  for await (const { change, before, after } of readSides(changes, until, signal)) {
+    if (before && after && before.value === after.value) continue;
+    steps.push({
+      key: change.key,
+      value: before ? fromWire(before.value) : null,
+      seen: after?.mod_revision ?? "0",
+      hadLease: Boolean(before?.lease),
+      hasLease: Boolean(after?.lease),
+    });
+  }
+  return { steps, revision: until };
+}
+
 /** Reads changes in the order of their keys, until there are `wanted` or no more. */
-export async function readChanges(query: Query, wanted: number, signal: AbortSignal) {
+async function readChanges(query: Query, wanted: number, signal: AbortSignal) {
   let { span, since, until = "" } = query;
   const changes: Change[] = [];
   while (span.key && changes.length < wanted) {
-    const request = { span: reading(span, until), since: since || "0", only_deleted: query.onlyDeleted };
+    const request = { span: reading(span, until), since: onWire(since), only_deleted: query.onlyDeleted };
     const page = await call<ChangesResponse>("browse/changes", request, signal);
     [span, since, until] = [{ ...span, key: fromWire(page.next) }, page.since, page.revision];
     for (const { key, before, after } of page.changes ?? []) {
@@ -55,39 +105,27 @@ export async function readChanges(query: Query, wanted: number, signal: AbortSig
         key: fromWire(key),
         kind: !before ? "created" : after.version ? "changed" : "deleted",
         earlier: query.onlyDeleted ? String(BigInt(after.mod_revision) - 1n) : since,
-        earlierBytes: Number(before?.bytes ?? 0),
         written: after.mod_revision,
+        earlierBytes: Number(before?.bytes ?? 0),
+        writtenBytes: after.version ? Number(after.bytes) : 0,
       });
     }
   }
   if (BigInt(since) > BigInt(until))
     throw new Error(`Revision ${since} is after ${until}. Choose an earlier one to begin with.`);
-  return { changes, since, until, more: span.key !== "" };
+  return { changes, since, until, next: span.key };
 }
 
-/** Plans the return from the newest state to that at `since`, or the return of deleted keys. */
-export async function planReturn(query: Omit<Query, "until">, signal: AbortSignal): Promise<Plan> {
-  const { changes, until, more } = await readChanges(query, LIST_BATCH, signal);
-  if (more)
-    throw new Error(
-      `More than ${count(LIST_BATCH)} keys have changed here. Choose a longer prefix, or a later moment.`,
-    );
-  const puts = changes.filter(({ kind }) => kind !== "created");
-  checkFits(
-    puts.length,
-    puts.reduce((sum, { earlierBytes }) => sum + earlierBytes, 0),
-    session,
-  );
-  const values = new Map<Bytes, Bytes>();
-  for (const batch of chunks(puts, session.txnOpsMax)) {
-    const success = batch.map(({ key, earlier }) => ({ request_range: readingKey(key, earlier) }));
-    const { responses } = await call<TxnResponse>("kv/txn", { success }, signal);
-    batch.forEach(({ key }, at) => values.set(key, fromWire(responses![at]!.response_range!.kvs![0]!.value)));
+/** Reads the keys of changes as they were before, and as they are at `until`. */
+async function* readSides(changes: Change[], until: string, signal: AbortSignal) {
+  const bytesOf = ({ earlierBytes, writtenBytes }: Change) => earlierBytes + writtenBytes;
+  for (const batch of chunks(changes, session.txnOpsMax, READ_BYTES_MAX, bytesOf)) {
+    const read = async (revisionOf: (change: Change) => string): Promise<(KeyValue | undefined)[]> => {
+      const success = batch.map((change) => ({ request_range: readingKey(change.key, revisionOf(change)) }));
+      const { responses } = await call<TxnResponse>("kv/txn", { success }, signal);
+      return responses!.map(({ response_range }) => response_range!.kvs?.[0]);
+    };
+    const [before, after] = await Promise.all([read(({ earlier }) => earlier), read(() => until)]);
+    yield* batch.map((change, at) => ({ change, before: before[at], after: after[at] }));
   }
-  const step = ({ key, kind, written }: Change): Step => ({
-    key,
-    value: values.get(key) ?? null,
-    seen: kind === "deleted" ? "0" : written,
-  });
-  return { steps: changes.map(step), revision: until };
 }

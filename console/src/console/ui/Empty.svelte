@@ -10,7 +10,7 @@
 <div class="stack">
   <h2>{title}</h2>
   {#if children}<div class="soft">{@render children()}</div>{/if}
-  {#if command}<CommandLine {command} />{/if}
+  <CommandLine {command} />
 </div>
 
 <style>

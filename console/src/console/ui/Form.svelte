@@ -2,6 +2,7 @@
 <script lang="ts">
   import { tick, type Snippet } from "svelte";
   import Sheet from "../../design/Sheet.svelte";
+  import { dialogs } from "../shell/dialogs.svelte.ts";
   import Problem from "./Problem.svelte";
 
   interface Props {
@@ -27,16 +28,27 @@
 
   async function submitted(event: SubmitEvent) {
     event.preventDefault();
+    const form = event.currentTarget as HTMLFormElement;
     if (busy) return;
     [busy, error] = [true, undefined];
     try {
       await submit();
       open = false;
     } catch (failure) {
-      error = failure;
+      if (form.isConnected) await warn(form, failure);
+      else dialogs.error = failure;
     }
     busy = false;
   }
+
+  /** The error takes the focus, so that a second Enter does not repeat the action before it is read. */
+  async function warn(form: HTMLFormElement, failure: unknown) {
+    error = failure;
+    await tick();
+    [...form.querySelectorAll<HTMLElement>("[role=alert]")].at(-1)?.focus();
+  }
+
+  const ignoreDoubleClick = (event: MouseEvent) => event.detail > 1 && event.preventDefault();
 
   function opened(form: HTMLFormElement) {
     error = undefined;
@@ -50,7 +62,9 @@
     <Problem {error} />
     <div class="row">
       <button type="button" class="button" onclick={() => (open = false)}>Cancel</button>
-      <button class={["button main", { danger }]} {disabled}>{action}{busy ? "…" : ""}</button>
+      <button class={["button main", { danger }]} {disabled} onclick={ignoreDoubleClick}>
+        {action}{busy ? "…" : ""}
+      </button>
     </div>
   </form>
 </Sheet>

@@ -7,7 +7,7 @@
 
 {#if error}
   {const { cause, remedy } = $derived(explain(error))}
-  <div class="row" role="alert">
+  <div class="row" role="alert" tabindex="-1">
     <p><strong class="bad">{cause}</strong> {remedy}</p>
     {#if retry}<button type="button" class="button" onclick={retry}>Try again</button>{/if}
     {#if dismiss}<button type="button" class="button" onclick={dismiss}>Dismiss</button>{/if}
@@ -19,6 +19,7 @@
     padding: var(--gap-2) var(--gap-3);
     border: 1px solid var(--broken);
     border-radius: var(--round);
+    outline: none;
     background: var(--surface);
   }
   p {

@@ -10,6 +10,7 @@ import { searchKeymap } from "@codemirror/search";
 import { EditorState } from "@codemirror/state";
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
+import { withoutReturns } from "../values/line-ends.ts";
 
 export interface Options {
   label: string;
@@ -36,6 +37,7 @@ export function createEditor(
     highlightSpecialChars(),
     history(),
     readonly ? [] : typingOver,
+    EditorView.clipboardInputFilter.of(withoutReturns),
     keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
     EditorView.lineWrapping,
     EditorState.readOnly.of(readonly),
@@ -50,7 +52,7 @@ export function createEditor(
       ? []
       : unifiedMergeView({
           original: EditorState.create({ doc: original, extensions: separator }).doc,
-          mergeControls: !readonly && mergeButton,
+          mergeControls: false,
           collapseUnchanged: { margin: 4, minSize: 8 },
         }),
   ];
@@ -70,13 +72,6 @@ function replaceSelection(view: EditorView, text: string): boolean {
   if (view.state.selection.main.empty) return false;
   view.dispatch(view.state.replaceSelection(text), { userEvent: "input.type", scrollIntoView: true });
   return true;
-}
-
-function mergeButton(type: "accept" | "reject", action: (event: MouseEvent) => void): HTMLElement {
-  const button = document.createElement("button");
-  button.textContent = type === "accept" ? "Keep mine" : "Take theirs";
-  button.onclick = action;
-  return button;
 }
 
 const colours = HighlightStyle.define([
@@ -107,6 +102,4 @@ const theme = EditorView.theme({
     color: "var(--ink)",
     textDecoration: "line-through",
   },
-  ".cm-deletedChunk .cm-chunkButtons": { position: "static", textAlign: "right" },
-  ".cm-deletedChunk button": { padding: "0.3rem 0.6rem", background: "var(--ink)", color: "var(--paper)" },
 });

@@ -2,6 +2,8 @@
 //
 // Intl is not used: loading its locale data would delay the first screen.
 
+import { NAME_CHARS_MAX } from "../limits.ts";
+
 type Numeric = number | bigint | string;
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -34,6 +36,14 @@ export const micros = (us?: string) => (us ? duration(Number(us) / 1000) : "–"
 
 /** The local time of day. */
 export const clock = (unixMs: number) => new Date(unixMs).toTimeString().slice(0, 8);
+
+/** A name without its middle, if it is long. */
+export function abridge(name: string): string {
+  const [characters, half] = [[...name], NAME_CHARS_MAX / 2];
+  if (characters.length <= NAME_CHARS_MAX) return name;
+  const left = plural(characters.length - NAME_CHARS_MAX, "character");
+  return `${characters.slice(0, half).join("")} … ${left} … ${characters.slice(-half).join("")}`;
+}
 
 /** The id of a member or lease, as etcdctl takes it. */
 export const hexId = (id: Numeric) => BigInt(id).toString(16);

@@ -3,9 +3,10 @@
   import Icon from "../../design/Icon.svelte";
   import { show, toArray, type Bytes } from "../api/bytes.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
+  import { toast } from "../shell/dialogs.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
-  import Copy, { copy } from "../ui/Copy.svelte";
+  import { copy } from "../ui/Copy.svelte";
   import { download } from "../ui/download.ts";
   import Editor from "../ui/Editor.svelte";
   import { size } from "../ui/format.ts";
@@ -21,10 +22,18 @@
   });
   const save = () => download(show(key).split("/").findLast(Boolean) ?? "value", [toArray(value)]);
 
-  useCommands(() => [
-    { title: "Copy the value", key: "y", run: () => shown && copy(shown.text) },
-    { title: "Download the value", run: save },
-  ]);
+  async function copyValue() {
+    const stored = printable(value);
+    if (stored !== null) await copy(stored);
+    else if (shown && (await copy(shown.text)))
+      toast("Copied as it is shown. The value is binary: download it to get its bytes.");
+  }
+
+  const actions = [
+    { title: "Copy the value", icon: "copy", key: "y", run: copyValue },
+    { title: "Download the value", icon: "download", run: save },
+  ] as const;
+  useCommands(() => [...actions]);
 </script>
 
 {#if presented.value && shown}
@@ -41,15 +50,9 @@
       <option value="stored">As stored</option>
       <option value="hex">Hex</option>
     </select>
-    <Copy text={shown.text} label="Copy the value" />
-    <button
-      class="button plain icon"
-      aria-label="Download the value"
-      title="Download the value"
-      onclick={save}
-    >
-      <Icon name="download" />
-    </button>
+    {#each actions as { title, icon, run } (icon)}
+      <button class="button plain icon" aria-label={title} {title} onclick={run}><Icon name={icon} /></button>
+    {/each}
   </div>
   {#if presented.value.problem}<p class="warn small">{presented.value.problem}</p>{/if}
   <Editor label="Value" readonly value={shown.text} language={shown.language} />

@@ -1,10 +1,8 @@
-// Values as text to edit, and the merge of two edits.
+// Values as text to edit.
 //
 // Invariant: a text that was not edited turns into exactly the bytes that it came from.
 
-import { diff3Merge } from "node-diff3";
 import { fromText, parse, show, toText, type Bytes } from "../api/bytes.ts";
-import { MERGE_LINES_MAX } from "../limits.ts";
 import { compact, indent, isJson } from "./json.ts";
 import { printable } from "./present.ts";
 
@@ -37,15 +35,4 @@ export function formOf(...values: Bytes[]): TextForm {
   if (!texts.every((text) => text !== null)) return ESCAPED;
   if (!texts.every(isJson)) return PLAIN;
   return texts.every((text) => compact(text) === text) ? ONE_LINE : { ...PLAIN, language: "json" };
-}
-
-/** Merges two edits of a text by lines. Where they collide, mine stays. */
-export function merge(mine: string, base: string, theirs: string): { text: string; conflicts: number } {
-  const lines = [mine.split("\n"), base.split("\n"), theirs.split("\n")] as const;
-  if (lines.some(({ length }) => length > MERGE_LINES_MAX)) return { text: mine, conflicts: 1 };
-  const regions = diff3Merge(...lines);
-  return {
-    text: regions.flatMap(({ ok, conflict }) => ok ?? conflict!.a).join("\n"),
-    conflicts: regions.filter(({ conflict }) => conflict).length,
-  };
 }

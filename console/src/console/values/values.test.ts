@@ -1,10 +1,10 @@
 // @vitest-environment node
-// Tests of how values are recognized, edited and merged.
+// Tests of how values are recognized and edited.
 
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { fromArray, fromText } from "../api/bytes.ts";
-import { formOf, merge } from "./editing.ts";
+import { formOf } from "./editing.ts";
 import { indent } from "./json.ts";
 import { present } from "./present.ts";
 
@@ -21,11 +21,6 @@ test.each(["", '{"a":" b "}', '{ "a": 1 }\n', "a\r\nb", "\xff\\x00\0", fromText(
     expect(form.toBytes(form.toText(value))).toBe(value);
   },
 );
-
-test("edits of different lines merge, and of the same line keep mine", () => {
-  expect(merge("A\nb\nc", "a\nb\nc", "a\nb\nC")).toEqual({ text: "A\nb\nC", conflicts: 0 });
-  expect(merge("A\nb\nc", "a\nb\nc", "X\nb\nC")).toEqual({ text: "A\nb\nC", conflicts: 1 });
-});
 
 test("prose is not taken for YAML or JSON", async () => {
   for (const text of ["note: call back", "42", "a: [\nb"]) expect((await present(text)).kind).toBe("Text");
