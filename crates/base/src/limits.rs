@@ -648,6 +648,8 @@ pub const JWT_REMEMBERED_LEN_MAX: usize = 2_048;
 pub const CONFIG_FILE_BYTES_MAX: usize = 1024 * 1024;
 /// Values in a configuration file, counted after its aliases are expanded.
 pub const CONFIG_FILE_VALUES_MAX: usize = 10_000;
+/// Text in a configuration file, counted after its aliases are expanded.
+pub const CONFIG_FILE_TEXT_BYTES_MAX: usize = 4 * CONFIG_FILE_BYTES_MAX;
 /// Nesting depth of lists and maps in a configuration file.
 pub const CONFIG_FILE_DEPTH_MAX: usize = 32;
 

@@ -1,10 +1,14 @@
 //! Parses YAML into plain data, and resolves scalars like Go's YAML 1.1 library: `yes` and `on` are
 //! booleans, `010` and `0x10` are numbers, `<<` merges. JSON is a subset.
 //!
-//! Invariant: a document has at most [`limits::CONFIG_FILE_VALUES_MAX`] values, nested at most
+//! As in etcd, the grammar is libyaml's, and a byte order mark selects UTF-16.
+//!
+//! Invariant: with its aliases expanded, a document has at most [`limits::CONFIG_FILE_VALUES_MAX`]
+//! values and [`limits::CONFIG_FILE_TEXT_BYTES_MAX`] bytes of text, and is nested at most
 //! [`limits::CONFIG_FILE_DEPTH_MAX`] deep. A larger one is an error.
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
+use libyaml_safer::{EventData, Parser, ScalarStyle};
+use std::collections::HashMap;
 use tenet_base::limits;
 use thiserror::Error;
 
@@ -43,11 +47,23 @@ impl Node {
         }
     }
 
+    /// The number of values in this one, itself included.
     fn count(&self) -> usize {
         match self {
             Self::List(nodes) => 1 + nodes.iter().map(Self::count).sum::<usize>(),
             Self::Map(pairs) => 1 + pairs.iter().map(|(_, node)| node.count()).sum::<usize>(),
             _ => 1,
+        }
+    }
+
+    /// The length of all texts and keys in this value.
+    fn text_bytes(&self) -> usize {
+        let of_pair = |(key, node): &(String, Node)| key.len() + node.text_bytes();
+        match self {
+            Self::Text(text) => text.len(),
+            Self::List(nodes) => nodes.iter().map(Self::text_bytes).sum(),
+            Self::Map(pairs) => pairs.iter().map(of_pair).sum(),
+            _ => 0,
         }
     }
 }
@@ -59,57 +75,79 @@ pub enum YamlError {
     #[error("line {line}: {reason}")]
     Syntax {
         /// The line, from 1.
-        line: usize,
+        line: u64,
         /// What is wrong in that line.
         reason: String,
     },
+    /// The bytes are no text.
+    #[error("the file is not text in UTF-8, or in UTF-16 with a byte order mark")]
+    Encoding,
     /// The document exceeds a limit.
-    #[error("the document has more than {0} values, or lists and maps nested more than {1} deep")]
-    TooLarge(usize, usize),
+    #[error(
+        "with its aliases expanded, the document has more than {} values or {} bytes, or lists and \
+         maps nested more than {} deep",
+        limits::CONFIG_FILE_VALUES_MAX,
+        limits::CONFIG_FILE_TEXT_BYTES_MAX,
+        limits::CONFIG_FILE_DEPTH_MAX
+    )]
+    TooLarge,
 }
 
-/// Parses the first document of a text. An empty text is [`Node::Null`].
+/// Parses the first document of a file. An empty one is [`Node::Null`].
 ///
 /// # Errors
-/// If the text is not YAML, or exceeds the limits.
-pub fn parse(text: &str) -> Result<Node, YamlError> {
-    if let Some(line) = indenting_tab(text) {
-        let reason = "the line is indented with a tab; YAML allows only spaces".to_owned();
-        return Err(YamlError::Syntax { line, reason });
+/// If the file is not YAML, or exceeds the limits.
+pub fn parse(file: impl AsRef<[u8]>) -> Result<Node, YamlError> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(file.as_ref());
+    if is_malformed {
+        return Err(YamlError::Encoding);
     }
-    let mut builder = Builder::default();
-    for event in Parser::new_from_str(text) {
-        let (event, span) = event.map_err(|error| YamlError::Syntax {
-            line: error.marker().line(),
-            reason: error.info().to_owned(),
-        })?;
-        if event == Event::DocumentEnd {
-            break;
-        }
-        let syntax = |reason| YamlError::Syntax {
-            line: span.start.line(),
-            reason,
-        };
-        builder.take(event).map_err(|failure| match failure {
-            Failure::TooLarge => YamlError::TooLarge(
-                limits::CONFIG_FILE_VALUES_MAX,
-                limits::CONFIG_FILE_DEPTH_MAX,
-            ),
-            Failure::Syntax(reason) => syntax(reason),
-        })?;
-    }
-    Ok(builder.root.unwrap_or(Node::Null))
+    // The parser panics if some values end with the file.
+    let text = format!("{}\n", text.trim_suffix('\n')).into_bytes();
+    build(&without_tags_before_commas(&text))?;
+    build(&text)
 }
 
-/// The first line that is indented with a tab. The grammar forbids that outside of brackets, but
-/// the parser accepts it. A document that is JSON as a whole may use tabs.
-fn indenting_tab(text: &str) -> Option<usize> {
-    if text.trim_start().starts_with(['{', '[']) {
-        return None;
+fn build(file: &[u8]) -> Result<Node, YamlError> {
+    let mut parser = Parser::new();
+    parser.set_input(file);
+    let mut builder = Builder::default();
+    loop {
+        let event = parser.parse().map_err(|error| parser_error(&error))?;
+        if let EventData::DocumentEnd { .. } | EventData::StreamEnd = event.data {
+            return Ok(builder.root.unwrap_or(Node::Null));
+        }
+        builder.take(event.data).map_err(|failure| match failure {
+            Failure::TooLarge => YamlError::TooLarge,
+            Failure::Syntax(reason) => YamlError::Syntax {
+                line: event.start_mark.line + 1,
+                reason,
+            },
+        })?;
     }
-    let indented =
-        |line: &str| line.trim_start_matches(' ').starts_with('\t') && !line.trim().is_empty();
-    text.lines().position(indented).map(|at| at + 1)
+}
+
+fn parser_error(error: &libyaml_safer::Error) -> YamlError {
+    match error.problem_mark() {
+        Some(mark) => YamlError::Syntax {
+            line: mark.line + 1,
+            reason: error.problem().to_owned(),
+        },
+        None => YamlError::Encoding,
+    }
+}
+
+/// The parser panics at a tag that ends with a comma, as in `[!a, b]`. In this copy such a tag is a
+/// syntax error, while the same characters inside a value stay valid.
+fn without_tags_before_commas(file: &[u8]) -> Vec<u8> {
+    let mut copy = file.to_vec();
+    for word in copy.split_mut(u8::is_ascii_whitespace) {
+        let comma = word.iter().rposition(|byte| *byte == b',').unwrap_or(0);
+        for byte in word[..comma].iter_mut().filter(|byte| **byte == b'!') {
+            *byte = b'@';
+        }
+    }
+    copy
 }
 
 enum Failure {
@@ -122,49 +160,62 @@ struct Open {
     node: Node,
     /// In a map, the key of the next value.
     key: Option<String>,
-    anchor: usize,
+    anchor: Option<String>,
 }
 
 #[derive(Default)]
 struct Builder {
     open: Vec<Open>,
-    anchors: Vec<(usize, Node)>,
+    anchors: HashMap<String, Node>,
     values: usize,
+    text_bytes: usize,
     root: Option<Node>,
 }
 
 impl Builder {
-    fn take(&mut self, event: Event<'_>) -> Result<(), Failure> {
+    fn take(&mut self, event: EventData) -> Result<(), Failure> {
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                let node = resolve(&text, style, tag.as_deref());
-                self.complete(node, anchor, 1)
+            EventData::Scalar {
+                anchor,
+                tag,
+                value,
+                style,
+                ..
+            } => {
+                self.charge(1, value.len())?;
+                self.complete(resolve(&value, style, tag.as_deref()), anchor)
             }
-            Event::Alias(id) => {
-                let anchored = self.anchors.iter().rfind(|(anchor, _)| *anchor == id);
-                let Some((_, node)) = anchored.cloned() else {
-                    return Err(Failure::Syntax(
-                        "an alias refers to a value that contains it".to_owned(),
-                    ));
+            EventData::Alias { anchor } => {
+                let Some(node) = self.anchors.get(&anchor).cloned() else {
+                    let reason = format!("the alias *{anchor} refers to no value that has ended");
+                    return Err(Failure::Syntax(reason));
                 };
-                let values = node.count();
-                self.complete(node, 0, values)
+                self.charge(node.count(), node.text_bytes())?;
+                self.complete(node, None)
             }
-            Event::SequenceStart(anchor, _) => self.start(Node::List(Vec::new()), anchor),
-            Event::MappingStart(anchor, _) => self.start(Node::Map(Vec::new()), anchor),
-            Event::SequenceEnd | Event::MappingEnd => match self.open.pop() {
-                Some(open) => self.complete(merged(open.node), open.anchor, 1),
+            EventData::SequenceStart { anchor, .. } => self.start(Node::List(Vec::new()), anchor),
+            EventData::MappingStart { anchor, .. } => self.start(Node::Map(Vec::new()), anchor),
+            EventData::SequenceEnd | EventData::MappingEnd => match self.open.pop() {
+                Some(open) => self.complete(merged(open.node), open.anchor),
                 None => Ok(()),
             },
-            Event::Nothing
-            | Event::StreamStart
-            | Event::StreamEnd
-            | Event::DocumentStart(_)
-            | Event::DocumentEnd => Ok(()),
+            EventData::StreamStart { .. }
+            | EventData::StreamEnd
+            | EventData::DocumentStart { .. }
+            | EventData::DocumentEnd { .. } => Ok(()),
         }
     }
 
-    fn start(&mut self, node: Node, anchor: usize) -> Result<(), Failure> {
+    /// Counts values and their text against the limits.
+    fn charge(&mut self, values: usize, text_bytes: usize) -> Result<(), Failure> {
+        self.values += values;
+        self.text_bytes += text_bytes;
+        let fits = self.values <= limits::CONFIG_FILE_VALUES_MAX
+            && self.text_bytes <= limits::CONFIG_FILE_TEXT_BYTES_MAX;
+        fits.then_some(()).ok_or(Failure::TooLarge)
+    }
+
+    fn start(&mut self, node: Node, anchor: Option<String>) -> Result<(), Failure> {
         if self.open.len() >= limits::CONFIG_FILE_DEPTH_MAX {
             return Err(Failure::TooLarge);
         }
@@ -173,18 +224,14 @@ impl Builder {
             key: None,
             anchor,
         });
-        Ok(())
+        self.charge(1, 0)
     }
 
-    /// Adds a complete value to the innermost open list or map. It counts as `values` values:
-    /// itself, and the nested ones if it comes from an alias.
-    fn complete(&mut self, node: Node, anchor: usize, values: usize) -> Result<(), Failure> {
-        self.values += values;
-        if self.values > limits::CONFIG_FILE_VALUES_MAX {
-            return Err(Failure::TooLarge);
-        }
-        if anchor != 0 {
-            self.anchors.push((anchor, node.clone()));
+    /// Adds a complete value to the innermost open list or map.
+    fn complete(&mut self, node: Node, anchor: Option<String>) -> Result<(), Failure> {
+        if let Some(anchor) = anchor {
+            self.charge(0, node.text_bytes())?;
+            self.anchors.insert(anchor, node.clone());
         }
         let Some(open) = self.open.last_mut() else {
             self.root = Some(node);
@@ -237,8 +284,9 @@ pub(crate) fn is_plain_text(text: &str) -> bool {
     matches!(resolve(text, ScalarStyle::Plain, None), Node::Text(_))
 }
 
-fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Node {
-    let is_text = tag.is_some_and(|tag| !tag.is_yaml_core_schema() || tag.suffix == "str");
+fn resolve(text: &str, style: ScalarStyle, tag: Option<&str>) -> Node {
+    let core_type = tag.map(|tag| tag.strip_prefix("tag:yaml.org,2002:"));
+    let is_text = matches!(core_type, Some(None | Some("str")));
     if is_text || style != ScalarStyle::Plain && tag.is_none() {
         return Node::Text(text.to_owned());
     }
@@ -283,7 +331,7 @@ mod tests {
     use super::*;
 
     fn value(text: &str) -> Node {
-        match parse(&format!("k: {text}")) {
+        match parse(format!("k: {text}")) {
             Ok(Node::Map(mut pairs)) if pairs.len() == 1 => pairs.remove(0).1,
             other => panic!("{other:?}"),
         }
@@ -362,6 +410,9 @@ mod tests {
             ("{", "line "),
             ("a: *x", "line 1: "),
             ("[a]: 1", "line 1: "),
+            ("a: 1\n\tb: 2", "line 2: "),
+            ("a: \"b\\", "line "),
+            ("a: 1\nb: [!c, d]", "line 2: "),
         ] {
             let error = parse(text).expect_err(text).to_string();
             assert!(error.starts_with(line), "{text}: {error}");
@@ -375,14 +426,43 @@ mod tests {
             let before = format!("*a{}, ", n - 1).repeat(10);
             text.push_str(&format!("a{n}: &a{n} [{before}]\n"));
         }
-        assert_matches!(parse(&text), Err(YamlError::TooLarge(..)));
-        let deep = |depth: usize| parse(&("[".repeat(depth) + &"]".repeat(depth)));
+        assert_matches!(parse(&text), Err(YamlError::TooLarge));
+        let deep = |depth: usize| parse("[".repeat(depth) + &"]".repeat(depth));
         assert_matches!(deep(limits::CONFIG_FILE_DEPTH_MAX), Ok(Node::List(_)));
         assert_matches!(
             deep(limits::CONFIG_FILE_DEPTH_MAX + 1),
-            Err(YamlError::TooLarge(..))
+            Err(YamlError::TooLarge)
         );
         assert!(deep(100_000).is_err());
+    }
+
+    #[test]
+    fn aliases_of_long_texts_are_refused() {
+        let long = "x".repeat(limits::CONFIG_FILE_BYTES_MAX / 2);
+        let aliases = |count| format!("a: &a {long}\nb: [{}]", "*a, ".repeat(count));
+        assert!(parse(aliases(2)).is_ok());
+        assert_eq!(parse(aliases(100)).err(), Some(YamlError::TooLarge));
+    }
+
+    #[test]
+    fn what_libyaml_tolerates_is_read() {
+        assert_eq!(value("\"a,\nb\""), text("a, b"));
+        assert_eq!(value("'a'# comment"), text("a"));
+        assert_eq!(value("[a,\nb]# comment"), value("[a, b]"));
+        assert_eq!(value(">-\n a\n b"), text("a b"));
+        assert_eq!(value("'a !b,c'"), text("a !b,c"));
+    }
+
+    #[test]
+    fn a_byte_order_mark_selects_the_encoding() {
+        let file = "\u{feff}name: grün\r\n";
+        let expected = Ok(Node::Map(vec![("name".to_owned(), text("grün"))]));
+        assert_eq!(parse(file), expected);
+        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let file = Vec::from_iter(file.encode_utf16().flat_map(bytes));
+            assert_eq!(parse(file), expected);
+        }
+        assert_eq!(parse(b"name: gr\xfcn\n"), Err(YamlError::Encoding));
     }
 
     proptest! {

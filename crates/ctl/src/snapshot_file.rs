@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use bytes::{Bytes, BytesMut};
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 use tenet_bolt::{Source, SourceError};
 use tenet_cli::go::error_words;
 

@@ -9,8 +9,10 @@
 //! There is no timeout here: the caller drops the future.
 
 mod listen;
+mod tunnel;
 
 pub use listen::listen;
+pub use tunnel::connect_or_tunnel;
 
 use std::io;
 use std::net::SocketAddr;
@@ -41,6 +43,14 @@ pub enum DialError {
         /// Its error.
         error: io::Error,
     },
+    /// The proxy in `HTTPS_PROXY` opens no tunnel.
+    #[error("proxyconnect {proxy}: {reason}; add the host to NO_PROXY to connect directly")]
+    Tunnel {
+        /// The URL of the proxy, without credentials.
+        proxy: String,
+        /// The error and its causes.
+        reason: String,
+    },
 }
 
 impl From<DialError> for io::Error {
@@ -51,6 +61,7 @@ impl From<DialError> for io::Error {
                 error: Some(error), ..
             } => error,
             DialError::Lookup { .. } => io::Error::new(io::ErrorKind::NotFound, error),
+            DialError::Tunnel { .. } => io::Error::other(error),
         }
     }
 }

@@ -82,7 +82,10 @@ impl Connector {
     async fn socket(&self, url: &PeerUrl) -> Result<Box<dyn Socket>, CallError> {
         match url.place() {
             Place::Tcp { host, port } => {
-                let stream = tenet_dial::connect(host, *port).await;
+                let stream = match url.is_secure() {
+                    true => tenet_dial::connect_or_tunnel(host, *port).await,
+                    false => tenet_dial::connect(host, *port).await,
+                };
                 let stream = stream.map_err(io::Error::from).and_then(prepared);
                 let stream = stream.map_err(CallError::Connect)?;
                 self.secured(stream, url, host).await

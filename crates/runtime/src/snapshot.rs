@@ -7,7 +7,7 @@
 use crate::background;
 use crate::node::{ETCD_CLUSTER_VERSION, Node};
 use bytes::Bytes;
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{

@@ -27,6 +27,13 @@ pub enum TlsError {
     /// A server has no certificate.
     #[error("KeyFile and CertFile are not presented")]
     NoPair,
+    /// Callers need a certificate, and no authority is named.
+    #[error(
+        "client certificates are required, but no authority is named for them: add \
+         --trusted-ca-file to --client-cert-auth, or --peer-trusted-ca-file to \
+         --peer-client-cert-auth; with auto TLS, give a certificate and a key as well"
+    )]
+    NoAuthority,
     /// Both common names and host names were given.
     #[error(
         "AllowedCNs and AllowedHostnames are mutually exclusive (cns={names:?}, \
@@ -125,9 +132,12 @@ pub fn reason_of(error: &std::io::Error) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     let unverified = |why: &str| format!("tls: failed to verify certificate: x509: {why}");
     match inner {
-        // Another authority may have the same name.
-        Some(Error::InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature)) => {
+        Some(Error::InvalidCertificate(Certificate::UnknownIssuer)) => {
             unverified("certificate signed by unknown authority")
+        }
+        // A name that the flags do not allow. The error for a wrong host has a context.
+        Some(Error::InvalidCertificate(Certificate::NotValidForName)) => {
+            "client certificate authentication failed".to_owned()
         }
         Some(Error::NoCertificatesPresented) => {
             "tls: client didn't provide a certificate".to_owned()
@@ -158,6 +168,13 @@ fn said_by_other(text: &str) -> String {
         "UnknownCA" => "unknown certificate authority",
         "CertificateExpired" => "expired certificate",
         "CertificateRequired" => "certificate required",
+        "CertificateRevoked" => "revoked certificate",
+        "CertificateUnknown" => "unknown certificate",
+        "UnsupportedCertificate" => "unsupported certificate",
+        "AccessDenied" => "access denied",
+        "DecryptError" => "error decrypting message",
+        "InternalError" => "internal error",
+        "NoApplicationProtocol" => "no application protocol",
         "HandshakeFailure" => "handshake failure",
         "ProtocolVersion" => "protocol version not supported",
         other => other,

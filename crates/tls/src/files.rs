@@ -55,7 +55,8 @@ pub struct TlsFiles {
     pub pair: Option<PairFiles>,
     /// A separate certificate for outgoing connections.
     pub client_pair: Option<PairFiles>,
-    /// The authorities for the other end's certificates; `None` for those of the system.
+    /// The authorities for the other end's certificates. Without them, servers are checked against
+    /// those of the system.
     pub trusted_ca: Option<PathBuf>,
     /// Whether clients need a certificate. They also do if `trusted_ca` is set.
     pub client_cert_auth: bool,
@@ -138,11 +139,6 @@ impl TlsFiles {
             key: client_key.into(),
         });
         Ok(files)
-    }
-
-    /// Whether clients need a certificate.
-    pub(crate) fn requires_client_cert(&self) -> bool {
-        self.client_cert_auth || self.trusted_ca.is_some()
     }
 }
 

@@ -10,13 +10,13 @@
 //! later only fails the handshakes that need it. Certificates from clients are parsed as untrusted
 //! input. Nothing here knows what runs over a connection.
 
+mod adapted;
 mod certificate;
 mod client_flags;
 mod der;
 mod ends;
 mod error;
 mod files;
-mod leaf;
 mod pair;
 mod san;
 mod self_signed;

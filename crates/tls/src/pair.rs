@@ -7,7 +7,7 @@
 use crate::certificate::Facts;
 use crate::error::TlsError;
 use crate::files::PairFiles;
-use crate::leaf::Leaf;
+use crate::adapted::Adapted;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
@@ -171,11 +171,11 @@ fn signing_key(
     let key = provider.key_provider.load_private_key(secret);
     let key = key.map_err(|error| {
         wrong(format!(
-            "{error}; keys may be RSA of 2,048 to 4,096 bits, ECDSA on the curves P-256 and P-384, \
-             or Ed25519"
+            "{error}; keys may be RSA of 2,048 to 8,192 bits, ECDSA on the curves P-256, P-384 \
+             and P-521, or Ed25519"
         ))
     })?;
-    let leaf = Leaf::new(certificate).certificate.into_owned();
+    let leaf = Adapted::leaf(certificate).certificate.into_owned();
     match CertifiedKey::new(vec![leaf], key.clone()).keys_match() {
         Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(key),
         Err(rustls::Error::InconsistentKeys(_)) => Err(wrong(format!(

@@ -1,7 +1,7 @@
 //! Self-signed certificates, for connections that need encryption but no proof of identity.
 //!
-//! Existing files are reused. etcd uses the curve P-521, which the TLS library lacks, so this uses
-//! P-256; etcd's members accept it.
+//! Existing files are reused, also those of etcd. New keys are on the curve P-256: browsers reject
+//! etcd's P-521.
 
 use crate::error::TlsError;
 use crate::files::TlsFiles;

@@ -5,7 +5,7 @@
 
 use crate::error::TlsError;
 use crate::files::{TlsFiles, TlsVersion};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 use std::sync::Arc;
@@ -39,11 +39,9 @@ const WEAK: &[&str] = &[
 
 /// The cryptography provider with the selected suites.
 pub(crate) fn provider(files: &TlsFiles) -> Result<Arc<CryptoProvider>, TlsError> {
-    #[expect(
-        deprecated,
-        reason = "it has no post-quantum key exchange: see COMPATIBILITY.md"
-    )]
-    let mut provider = ring::default_provider();
+    let mut provider = aws_lc_rs::default_provider();
+    // Go also has the post-quantum hybrids with P-256 and P-384.
+    provider.kx_groups = aws_lc_rs::ALL_KX_GROUPS.to_vec();
     if !files.suites.is_empty() {
         if files.version_min == TlsVersion::Tls13 {
             return Err(TlsError::SuitesOfTls13);
@@ -69,7 +67,7 @@ fn suite(name: &str) -> Result<Option<SupportedCipherSuite>, TlsError> {
         Some(_) => format!("{name}_SHA256"),
         None => name.to_owned(),
     };
-    let found = ring::ALL_CIPHER_SUITES
+    let found = aws_lc_rs::ALL_CIPHER_SUITES
         .iter()
         .find(|suite| suite.tls13().is_none() && format!("{:?}", suite.suite()) == full);
     match found {

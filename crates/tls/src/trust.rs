@@ -5,7 +5,7 @@
 //! A leaf certificate that is trusted itself needs no path.
 
 use crate::error::TlsError;
-use crate::leaf::Leaf;
+use crate::adapted::{Adapted, OverOriginal};
 use crate::pair::certificates;
 use crate::verify::{refused, rustls_error};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor, UnixTime};
@@ -18,15 +18,6 @@ use webpki::{
 use x509_parser::prelude::{ASN1Time, ExtendedKeyUsage, FromDer as _, Validity, X509Certificate};
 use x509_parser::public_key::PublicKey;
 
-/// Where systems keep their authorities. The first existing file counts.
-const OF_THE_SYSTEM: &[&str] = &[
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/pki/tls/cacert.pem",
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 /// The smallest RSA key that the TLS library accepts.
 const RSA_BITS_MIN: usize = 2048;
 /// The object identifier of the usage that allows every usage.
@@ -63,13 +54,16 @@ struct Constraints {
 }
 
 impl Trusted {
-    /// Reads the certificates in a file, or those of the system.
+    /// Reads the certificates in a file, or those of the system, which `SSL_CERT_FILE` and
+    /// `SSL_CERT_DIR` replace.
     pub(crate) fn read(file: Option<&Path>) -> Result<Trusted, TlsError> {
         let mut trusted = Trusted::default();
         let Some(path) = file else {
-            let mut files = OF_THE_SYSTEM.iter();
-            let found = files.find_map(|path| certificates(Path::new(path)).ok());
-            for certificate in found.unwrap_or_default() {
+            let found = rustls_native_certs::load_native_certs();
+            for error in found.errors {
+                tracing::warn!(%error, "failed to read authorities of the system");
+            }
+            for certificate in found.certs {
                 // A system has many authorities, and some have kinds of keys that are not
                 // supported.
                 let _ = trusted.add(certificate);
@@ -129,8 +123,12 @@ impl Trusted {
         if self.certificates.contains(shown) {
             return constraints.check(now, usage);
         }
-        let leaf = Leaf::new(shown);
-        let algorithms = leaf.algorithms(algorithms);
+        let mut chain = vec![Adapted::leaf(shown)];
+        chain.extend(between.iter().map(Adapted::intermediate));
+        let chain = &chain[..];
+        let between = Vec::from_iter(chain[1..].iter().map(|one| one.certificate.clone()));
+        let over_original = |&algorithm| OverOriginal { algorithm, chain };
+        let algorithms = Vec::from_iter(algorithms.iter().map(over_original));
         let algorithms: Vec<&dyn SignatureVerificationAlgorithm> =
             algorithms.iter().map(|algorithm| algorithm as _).collect();
         let known = |path: &VerifiedPath<'_>| {
@@ -142,12 +140,12 @@ impl Trusted {
             });
             good.then_some(()).ok_or(webpki::Error::UnknownIssuer)
         };
-        EndEntityCert::try_from(&leaf.certificate)
+        EndEntityCert::try_from(&chain[0].certificate)
             .and_then(|certificate| {
                 let path = certificate.verify_for_usage(
                     &algorithms,
                     &self.anchors,
-                    between,
+                    &between,
                     now,
                     usage,
                     None,

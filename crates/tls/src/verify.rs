@@ -4,7 +4,7 @@
 use crate::certificate::Facts;
 use crate::error::TlsError;
 use crate::files::{Allowed, TlsFiles};
-use crate::leaf::Leaf;
+use crate::adapted::Adapted;
 use crate::trust::{Trusted, Usage};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{
@@ -24,10 +24,12 @@ pub(crate) fn client_verifier(
     files: &TlsFiles,
     provider: &CryptoProvider,
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    if !files.requires_client_cert() {
-        return Ok(WebPkiClientVerifier::no_client_auth());
+    match (&files.trusted_ca, files.client_cert_auth) {
+        (Some(_), _) => Ok(Arc::new(Verifier::new(files, provider)?)),
+        // Anybody can get a certificate from the authorities of the system.
+        (None, true) => Err(TlsError::NoAuthority),
+        (None, false) => Ok(WebPkiClientVerifier::no_client_auth()),
     }
-    Ok(Arc::new(Verifier::new(files, provider)?))
 }
 
 /// The verifier for servers.
@@ -72,8 +74,8 @@ pub(crate) fn rustls_error(error: webpki::Error) -> Error {
         CertNotValidYet { time, not_before } => {
             CertificateError::NotValidYetContext { time, not_before }
         }
-        UnknownIssuer => CertificateError::UnknownIssuer,
-        InvalidSignatureForPublicKey => CertificateError::BadSignature,
+        // Another authority may have the same name.
+        UnknownIssuer | InvalidSignatureForPublicKey => CertificateError::UnknownIssuer,
         RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
         CertNotValidForName(names) => CertificateError::NotValidForNameContext {
             expected: names.expected,
@@ -83,7 +85,7 @@ pub(crate) fn rustls_error(error: webpki::Error) -> Error {
         | UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
             return refused(
                 "x509: unsupported signature algorithm: use RSA with 2,048 bits or more, \
-                 ECDSA on the curves P-256 and P-384, or Ed25519, with SHA-256 or longer",
+                 ECDSA on the curves P-256, P-384 and P-521, or Ed25519, with SHA-256 or longer",
             );
         }
         other => CertificateError::Other(OtherError(Arc::new(other))),
@@ -124,14 +126,15 @@ impl Verifier {
                     .is_ok_and(|name| check_name(certificate, &name).is_ok())
             }),
         };
+        // This error sends the alert that etcd sends, "bad certificate".
         good.then_some(())
-            .ok_or_else(|| refused("client certificate authentication failed"))
+            .ok_or(CertificateError::NotValidForName.into())
     }
 }
 
 /// Checks that a certificate is for this host.
 fn check_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
-    let leaf = Leaf::new(certificate);
+    let leaf = Adapted::leaf(certificate);
     let checked = EndEntityCert::try_from(&leaf.certificate)
         .and_then(|certificate| certificate.verify_is_valid_for_subject_name(name));
     match (checked, name) {
@@ -180,7 +183,7 @@ impl ClientCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let certificate = Leaf::new(certificate).certificate;
+        let certificate = Adapted::leaf(certificate).certificate;
         verify_tls12_signature(message, &certificate, signed, &self.algorithms)
     }
 
@@ -190,7 +193,7 @@ impl ClientCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let certificate = Leaf::new(certificate).certificate;
+        let certificate = Adapted::leaf(certificate).certificate;
         verify_tls13_signature(message, &certificate, signed, &self.algorithms)
     }
 
@@ -243,8 +246,7 @@ impl ServerCertVerifier for Verifier {
 /// protects against eavesdropping, not against impostors.
 ///
 /// The handshake signature proves that the server has the certificate's key, which means nothing if
-/// any certificate is accepted. So it is not verified. This also admits etcd's own self-signed
-/// certificates, whose curve (P-521) the TLS library does not support.
+/// any certificate is accepted. So it is not verified.
 #[derive(Debug)]
 struct AcceptAny;
 

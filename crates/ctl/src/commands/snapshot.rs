@@ -13,7 +13,7 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _}
 use std::path::Path as FilePath;
 use std::time::Instant;
 
-use ring::digest::{Context, SHA256};
+use aws_lc_rs::digest::{Context, SHA256};
 use tenet_base::limits::{SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES};
 use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn the_checksum_is_found_however_the_snapshot_is_cut() {
         let mut whole = Vec::from_iter((0..512).map(|at| at as u8));
-        whole.extend_from_slice(ring::digest::digest(&SHA256, &whole).as_ref());
+        whole.extend_from_slice(aws_lc_rs::digest::digest(&SHA256, &whole).as_ref());
         let is_whole = |bytes: &[u8], blob_bytes| {
             let mut fetched = Fetched::new();
             bytes.chunks(blob_bytes).for_each(|blob| fetched.take(blob));

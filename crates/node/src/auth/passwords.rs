@@ -8,9 +8,9 @@
 //! password has another stored hash, so old results do not apply to it.
 
 use parking_lot::Mutex;
-use ring::digest::SHA256_OUTPUT_LEN;
-use ring::hmac;
-use ring::rand::SystemRandom;
+use aws_lc_rs::digest::SHA256_OUTPUT_LEN;
+use aws_lc_rs::hmac;
+use aws_lc_rs::rand::SystemRandom;
 use std::collections::HashMap;
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, OnceLock};

@@ -5,7 +5,7 @@ use super::passwords::HashError;
 use super::tokens::TokenKind;
 use crate::LocalMember;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use ring::rand::{SecureRandom as _, SystemRandom};
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use std::sync::Arc;
 use tenet_api::{AuthService, Call, Status};
 use tenet_member::AuthInfo;

@@ -2,7 +2,7 @@
 
 use super::{get, options, put, value_of};
 use bytes::Bytes;
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 use std::assert_matches;
 use std::path::Path;
 use tenet_base::MemberId;

@@ -69,9 +69,7 @@ fn read_document(path: &str) -> Result<yaml::Node, String> {
             "read {path}: the file is larger than {limit} bytes; check that it is the configuration file"
         ));
     }
-    let text = String::from_utf8(bytes)
-        .map_err(|_| "error converting YAML to JSON: yaml: the file is not UTF-8".to_owned())?;
-    yaml::parse(&text).map_err(|error| format!("error converting YAML to JSON: yaml: {error}"))
+    yaml::parse(bytes).map_err(|error| format!("error converting YAML to JSON: yaml: {error}"))
 }
 
 /// The error of Go's JSON decoder for a value of the wrong type, with the names of etcd's

@@ -141,11 +141,14 @@ impl TlsFlags {
     }
 
     /// The self-signed certificate in `directory`, created if it is missing, for listeners on these
-    /// URLs. As in etcd, callers then need no certificate, whatever the other flags say.
+    /// URLs. Callers then need no certificate.
     ///
     /// # Errors
-    /// If the files cannot be created.
+    /// If the files cannot be created, or the flags require certificates of callers.
     pub fn make(&self, directory: &Path, urls: &[&Url]) -> Result<TlsFiles, TlsError> {
+        if self.client_cert_auth {
+            return Err(TlsError::NoAuthority);
+        }
         let host = |url: &&Url| Some(url.host_port().ok()?.0.to_owned());
         let hosts = urls.iter().filter_map(host);
         let hosts: Vec<String> = hosts.filter(|host| !host.is_empty()).collect();

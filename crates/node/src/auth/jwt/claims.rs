@@ -5,7 +5,7 @@
 
 use super::key::Key;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
-use ring::error::Unspecified;
+use aws_lc_rs::error::Unspecified;
 use serde_json::{Map, Value, json};
 
 /// What a token says about its bearer.

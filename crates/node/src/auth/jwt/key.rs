@@ -4,13 +4,15 @@ use super::method::{Algorithm, KeyType, PairAlgorithm};
 use super::pair::{Signer, Verifier};
 use super::pem;
 use super::settings::{KeyFile, Settings};
-use ring::error::Unspecified;
-use ring::hmac;
+use aws_lc_rs::error::Unspecified;
+use aws_lc_rs::hmac;
+
+const UNUSABLE: &str = "the key is not usable; RSA keys may have 2,048 to 8,192 bits";
 
 /// A key that signs and verifies, or only verifies.
 #[derive(Debug)]
 pub(super) enum Key {
-    Secret(hmac::Key),
+    Secret(Box<hmac::Key>),
     Pair {
         signer: Option<Signer>,
         verifier: Verifier,
@@ -31,7 +33,7 @@ impl Key {
                 if secret.is_empty() {
                     return Err(file.error("it is empty: write a random secret into it"));
                 }
-                Ok(Key::Secret(hmac::Key::new(*algorithm, &secret)))
+                Ok(Key::Secret(Box::new(hmac::Key::new(*algorithm, &secret))))
             }
             Algorithm::Pair(algorithm) => pair(algorithm, public, private),
         }
@@ -66,7 +68,7 @@ fn pair(
     let (signer, file, bytes) = match (private, public, given) {
         (None, Some(file), Some(given)) => (None, file, given),
         (Some(file), _, given) => {
-            let signer = read_private(algorithm, file, given.as_deref())?;
+            let signer = read_private(algorithm, file)?;
             let own = signer.public_key();
             if given.is_some_and(|given| given != own) {
                 return Err(file.error(
@@ -82,16 +84,13 @@ fn pair(
             );
         }
     };
-    let verifier = Verifier::new(algorithm, bytes).ok_or_else(|| {
-        file.error("the key is not usable; RSA keys may have 2,048 to 8,192 bits")
-    })?;
+    let verifier = Verifier::new(algorithm, &bytes).ok_or_else(|| file.error(UNUSABLE))?;
     Ok(Key::Pair { signer, verifier })
 }
 
 fn read_private(
     algorithm: PairAlgorithm,
     file: &KeyFile,
-    point: Option<&[u8]>,
 ) -> Result<Signer, String> {
     let block = pem::first_block(&file.read()?).map_err(|reason| file.error(&reason))?;
     let Some(key) = pem::private_key(&block) else {
@@ -101,7 +100,7 @@ fn read_private(
         )));
     };
     check_type(algorithm, key.key_type, file)?;
-    Signer::new(algorithm, &key, point).map_err(|reason| file.error(&reason))
+    Signer::new(algorithm, &key.secret).map_err(|_| file.error(UNUSABLE))
 }
 
 fn read_public(algorithm: PairAlgorithm, file: &KeyFile) -> Result<Vec<u8>, String> {

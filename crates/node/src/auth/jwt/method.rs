@@ -1,9 +1,9 @@
 //! The signature methods of RFC 7518 and RFC 8037, and the keys that they need.
 
-use ring::signature::{
+use aws_lc_rs::signature::{
     self as s, EcdsaSigningAlgorithm, EcdsaVerificationAlgorithm, RsaEncoding, RsaParameters,
 };
-use ring::{agreement, hmac};
+use aws_lc_rs::hmac;
 use std::fmt;
 
 /// A signature method.
@@ -28,8 +28,6 @@ pub(super) enum Algorithm {
 pub(super) enum PairAlgorithm {
     Rsa(&'static dyn RsaEncoding, &'static RsaParameters),
     Ecdsa(&'static Curve),
-    /// ECDSA on the curve P-521, which `ring` does not have.
-    P521,
     Ed25519,
 }
 
@@ -39,7 +37,6 @@ pub(super) struct Curve {
     pub(super) key_type: KeyType,
     pub(super) signing: &'static EcdsaSigningAlgorithm,
     pub(super) verification: &'static EcdsaVerificationAlgorithm,
-    pub(super) agreement: &'static agreement::Algorithm,
 }
 
 /// The type of a key.
@@ -57,13 +54,16 @@ static P256: Curve = Curve {
     key_type: KeyType::P256,
     signing: &s::ECDSA_P256_SHA256_FIXED_SIGNING,
     verification: &s::ECDSA_P256_SHA256_FIXED,
-    agreement: &agreement::ECDH_P256,
 };
 static P384: Curve = Curve {
     key_type: KeyType::P384,
     signing: &s::ECDSA_P384_SHA384_FIXED_SIGNING,
     verification: &s::ECDSA_P384_SHA384_FIXED,
-    agreement: &agreement::ECDH_P384,
+};
+static P521: Curve = Curve {
+    key_type: KeyType::P521,
+    signing: &s::ECDSA_P521_SHA512_FIXED_SIGNING,
+    verification: &s::ECDSA_P521_SHA512_FIXED,
 };
 
 /// All methods.
@@ -88,7 +88,7 @@ pub(super) static METHODS: [Method; 13] = [
     rsa("PS512", &s::RSA_PSS_SHA512, &s::RSA_PSS_2048_8192_SHA512),
     pair("ES256", PairAlgorithm::Ecdsa(&P256)),
     pair("ES384", PairAlgorithm::Ecdsa(&P384)),
-    pair("ES512", PairAlgorithm::P521),
+    pair("ES512", PairAlgorithm::Ecdsa(&P521)),
     pair("EdDSA", PairAlgorithm::Ed25519),
     secret("HS256", &hmac::HMAC_SHA256),
     secret("HS384", &hmac::HMAC_SHA384),
@@ -119,7 +119,6 @@ impl PairAlgorithm {
         match self {
             PairAlgorithm::Rsa(..) => KeyType::Rsa,
             PairAlgorithm::Ecdsa(curve) => curve.key_type,
-            PairAlgorithm::P521 => KeyType::P521,
             PairAlgorithm::Ed25519 => KeyType::Ed25519,
         }
     }

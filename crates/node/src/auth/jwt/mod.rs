@@ -21,7 +21,7 @@ use claims::Claims;
 use key::Key;
 use parking_lot::Mutex;
 use remembered::Remembered;
-use ring::digest::{SHA256, digest};
+use aws_lc_rs::digest::{SHA256, digest};
 use settings::Settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;

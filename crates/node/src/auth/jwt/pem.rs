@@ -5,9 +5,9 @@
 //! writes before a key are skipped.
 
 use super::method::KeyType;
-use p521::pkcs8::der::Decode as _;
-use p521::pkcs8::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
-use p521::pkcs8::{ObjectIdentifier, PrivateKeyInfoRef};
+use pkcs8::der::Decode as _;
+use pkcs8::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
+use pkcs8::{ObjectIdentifier, PrivateKeyInfoRef};
 use sec1::{EcParameters, EcPrivateKey};
 use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -24,10 +24,8 @@ const ED25519_PREFIX: [u8; 2] = [0x04, 32];
 /// A private key.
 pub(super) struct PrivateKey {
     pub(super) key_type: KeyType,
-    /// PKCS#1 for RSA; otherwise the number, in the length of the curve.
+    /// PKCS#1 for RSA, SEC 1 for ECDSA, and the seed for Ed25519.
     pub(super) secret: Vec<u8>,
-    /// The point that belongs to it, if the file has it. Only for ECDSA.
-    pub(super) point: Option<Vec<u8>>,
 }
 
 /// A public key.
@@ -60,16 +58,13 @@ pub(super) fn private_key(block: &Pem) -> Option<PrivateKey> {
     if let Ok(key) = PrivateKeyInfoRef::from_der(der) {
         let (key_type, secret) = (type_of(&key.algorithm), key.private_key.as_bytes());
         return match key_type {
-            KeyType::P256 | KeyType::P384 | KeyType::P521 => {
-                ecdsa_key(key_type, &EcPrivateKey::from_der(secret).ok()?)
-            }
             KeyType::Ed25519 => new(key_type, secret.strip_prefix(&ED25519_PREFIX)?),
-            KeyType::Rsa | KeyType::Other => new(key_type, secret),
+            _ => new(key_type, secret),
         };
     }
     if let Ok(key) = EcPrivateKey::from_der(der) {
         let curve = key.parameters.and_then(EcParameters::named_curve);
-        return ecdsa_key(curve.map_or(KeyType::Other, type_of_curve), &key);
+        return new(curve.map_or(KeyType::Other, type_of_curve), der);
     }
     (block.label == "RSA PRIVATE KEY").then(|| new(KeyType::Rsa, der))?
 }
@@ -98,24 +93,6 @@ fn new(key_type: KeyType, secret: &[u8]) -> Option<PrivateKey> {
     Some(PrivateKey {
         key_type,
         secret: secret.to_vec(),
-        point: None,
-    })
-}
-
-fn ecdsa_key(key_type: KeyType, key: &EcPrivateKey<'_>) -> Option<PrivateKey> {
-    let len = match key_type {
-        KeyType::P256 => 32,
-        KeyType::P384 => 48,
-        KeyType::P521 => 66,
-        _ => key.private_key.len(),
-    };
-    // Old tools omit leading zeros.
-    let mut secret = vec![0; len.checked_sub(key.private_key.len())?];
-    secret.extend_from_slice(key.private_key);
-    Some(PrivateKey {
-        key_type,
-        secret,
-        point: key.public_key.map(<[u8]>::to_vec),
     })
 }
 

@@ -64,9 +64,10 @@ fn tokens_of_every_method_are_accepted_with_the_public_key() {
 
 #[test]
 fn keys_are_read_in_the_forms_of_openssl() {
-    // After the parameters of the curve, and with the public key only in the other file.
+    // After the parameters of the curve, and without the public key, as Java writes it.
     open("ES512", "P-521.sec1.pem", "").unwrap();
     open("ES256", "P-256.alone.pem", "P-256.public.pem").unwrap();
+    open("ES256", "P-256.alone.pem", "").unwrap();
 }
 
 #[test]
@@ -127,12 +128,6 @@ fn unusable_keys_are_rejected_with_option_file_and_remedy() {
             "",
             "ed25519.certificate.pem",
             "pub-key=@/ed25519.certificate.pem: it has a cert",
-        ),
-        (
-            "ES256",
-            "P-256.alone.pem",
-            "",
-            "priv-key=@/P-256.alone.pem: the public key is missing",
         ),
         (
             "ES512",

@@ -1,9 +1,10 @@
-//! Adapts leaf certificates for webpki, so that it accepts the ones that etcd accepts.
+//! Adapts certificates for webpki, so that it accepts the ones that etcd accepts.
 //!
-//! webpki rejects a leaf certificate of version 1, which `openssl x509 -req` makes, and one that is
-//! also an authority (`CA:TRUE`), which `openssl req -x509` makes. Go, and so etcd, accepts both:
-//! whether a certificate may sign others does not matter for its holder's identity. So webpki gets
-//! a copy with version 3 and without that extension. Everything else in it is unchanged.
+//! webpki gets a copy without what it would reject. Everything else in the copy is unchanged.
+//! - A leaf may have version 1, which `openssl x509 -req` makes, or be an authority too (`CA:TRUE`),
+//!   which `openssl req -x509` makes. Whether it may sign others does not matter for its identity.
+//! - Any certificate may mark its policies as critical. No policy is required here, so they restrict
+//!   nothing. Critical `policyConstraints`, which could require one, are still rejected.
 //!
 //! Invariant: signatures are verified over the bytes that were signed, never over the copy.
 
@@ -13,8 +14,12 @@ use rustls::pki_types::{
     AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm,
 };
 
-/// A leaf certificate for webpki.
-pub(crate) struct Leaf<'a> {
+/// The identifiers of `certificatePolicies`, `policyMappings` and `inhibitAnyPolicy`.
+const POLICIES: [&[u8]; 3] = [&[0x55, 0x1d, 32], &[0x55, 0x1d, 33], &[0x55, 0x1d, 54]];
+
+/// A certificate for webpki.
+#[derive(Debug)]
+pub(crate) struct Adapted<'a> {
     /// The certificate, or the adapted copy.
     pub(crate) certificate: CertificateDer<'a>,
     /// The signed part, if this is a copy.
@@ -28,33 +33,38 @@ struct Signed<'a> {
     original: &'a [u8],
 }
 
-impl<'a> Leaf<'a> {
-    /// Adapts a certificate. A malformed one stays as it is, and webpki rejects it.
-    pub(crate) fn new(shown: &'a CertificateDer<'a>) -> Leaf<'a> {
-        copy_of(shown).unwrap_or_else(|| Leaf {
+/// The place of a certificate in its chain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Leaf,
+    Intermediate,
+}
+
+impl<'a> Adapted<'a> {
+    /// Adapts the certificate of the other end.
+    pub(crate) fn leaf(shown: &'a CertificateDer<'a>) -> Adapted<'a> {
+        Adapted::new(shown, Place::Leaf)
+    }
+
+    /// Adapts a certificate between the leaf and an authority.
+    pub(crate) fn intermediate(shown: &'a CertificateDer<'a>) -> Adapted<'a> {
+        Adapted::new(shown, Place::Intermediate)
+    }
+
+    /// A malformed certificate stays as it is, and webpki rejects it.
+    fn new(shown: &'a CertificateDer<'a>, place: Place) -> Adapted<'a> {
+        copy_of(shown, place).unwrap_or_else(|| Adapted {
             certificate: CertificateDer::from(shown.as_ref()),
             signed: None,
         })
     }
-
-    /// The algorithms that verify the signatures of a chain with this leaf.
-    pub(crate) fn algorithms(
-        &'a self,
-        known: &'a [&'static dyn SignatureVerificationAlgorithm],
-    ) -> Vec<OverOriginal<'a>> {
-        let over = |algorithm: &&'static _| OverOriginal {
-            algorithm: *algorithm,
-            signed: self.signed.as_ref(),
-        };
-        known.iter().map(over).collect()
-    }
 }
 
-/// Verifies a signature over the original, where webpki passes the copy.
+/// Verifies a signature over the original, where webpki passes a copy from the chain.
 #[derive(Debug)]
 pub(crate) struct OverOriginal<'a> {
-    algorithm: &'static dyn SignatureVerificationAlgorithm,
-    signed: Option<&'a Signed<'a>>,
+    pub(crate) algorithm: &'static dyn SignatureVerificationAlgorithm,
+    pub(crate) chain: &'a [Adapted<'a>],
 }
 
 impl SignatureVerificationAlgorithm for OverOriginal<'_> {
@@ -64,10 +74,9 @@ impl SignatureVerificationAlgorithm for OverOriginal<'_> {
         message: &[u8],
         signature: &[u8],
     ) -> Result<(), InvalidSignature> {
-        let message = match self.signed {
-            Some(signed) if message == signed.copy => signed.original,
-            _ => message,
-        };
+        let mut copies = self.chain.iter().filter_map(|one| one.signed.as_ref());
+        let signed = copies.find(|signed| signed.copy == message);
+        let message = signed.map_or(message, |signed| signed.original);
         self.algorithm
             .verify_signature(public_key, message, signature)
     }
@@ -82,7 +91,7 @@ impl SignatureVerificationAlgorithm for OverOriginal<'_> {
 }
 
 /// The adapted copy; `None` if the certificate needs none or is malformed.
-fn copy_of<'a>(shown: &'a CertificateDer<'a>) -> Option<Leaf<'a>> {
+fn copy_of<'a>(shown: &'a CertificateDer<'a>, place: Place) -> Option<Adapted<'a>> {
     let certificate = Values(Values(shown).expect(SEQUENCE)?);
     let (original, signature) = certificate.split_next()?;
     let mut body = Values(Values(original).expect(SEQUENCE)?);
@@ -98,28 +107,30 @@ fn copy_of<'a>(shown: &'a CertificateDer<'a>) -> Option<Leaf<'a>> {
     let facts = &start[..start.len() - body.0.len()];
     let extensions = match (version, body.optional(EXTENSIONS)) {
         (2, None) => return None,
-        (2, Some(extensions)) => without_constraints(Values(extensions))?,
-        (0 | 1, None) => Vec::new(),
+        (2, Some(extensions)) => supported(Values(extensions), place)?,
+        (0 | 1, None) if place == Place::Leaf => Vec::new(),
         // A field that may restrict the certificate must not be dropped.
         _ => return None,
     };
     let version = write(VERSION, &[&write(INTEGER, &[&[2]])]);
     let copy = write(SEQUENCE, &[&version, facts, &extensions]);
-    Some(Leaf {
+    Some(Adapted {
         certificate: write(SEQUENCE, &[&copy, signature]).into(),
         signed: Some(Signed { copy, original }),
     })
 }
 
-/// The extensions without the basic constraints; `None` if there are none.
-fn without_constraints(mut extensions: Values<'_>) -> Option<Vec<u8>> {
+/// The extensions without those that webpki would reject; `None` if it takes all.
+fn supported(mut extensions: Values<'_>, place: Place) -> Option<Vec<u8>> {
     let mut list = Values(extensions.expect(SEQUENCE)?);
     let count = list.0.len();
     let mut kept = Vec::with_capacity(count);
     while !list.is_empty() {
         let (extension, rest) = list.split_next()?;
         list = Values(rest);
-        if Values(Values(extension).expect(SEQUENCE)?).expect(OID)? != BASIC_CONSTRAINTS {
+        let id = Values(Values(extension).expect(SEQUENCE)?).expect(OID)?;
+        let is_dropped = POLICIES.contains(&id) || (place == Place::Leaf && id == BASIC_CONSTRAINTS);
+        if !is_dropped {
             kept.extend_from_slice(extension);
         }
     }
