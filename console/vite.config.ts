@@ -57,5 +57,6 @@ export default defineConfig({
       },
     },
   },
-  server: { proxy: { "/lab/api": server, "/v3": { target: server, ws: true } } },
+  // The short form would rewrite the Host header, and the server would see a foreign origin.
+  server: { proxy: { "/lab/api": { target: server }, "/v3": { target: server, ws: true } } },
 });

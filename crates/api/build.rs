@@ -65,7 +65,26 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("methods.rs"), generate(&services))?;
     let json = json_methods(&services, &compiler.descriptor_pool());
     std::fs::write(out.join("json.rs"), json)?;
+    let files = described_files(&compiler.descriptor_pool());
+    std::fs::write(out.join("reflection.rs"), files)?;
     Ok(())
+}
+
+/// The list of files for the reflection service.
+fn described_files(pool: &DescriptorPool) -> String {
+    let rows = pool.files().map(|file| {
+        let mut symbols = Vec::from_iter(file.services().map(|one| one.full_name().to_owned()));
+        symbols.extend(file.messages().map(|one| one.full_name().to_owned()));
+        symbols.extend(file.enums().map(|one| one.full_name().to_owned()));
+        symbols.extend(file.extensions().map(|one| one.full_name().to_owned()));
+        format!(
+            "File {{ name: {:?}, symbols: &{symbols:?}, imports: &{:?}, descriptor: b\"{}\" }},\n",
+            file.name(),
+            file.file_descriptor_proto().dependency,
+            file.encode_to_vec().escape_ascii()
+        )
+    });
+    format!("&[\n{}]", String::from_iter(rows))
 }
 
 /// The JSON paths with their methods, and the forms of the messages.

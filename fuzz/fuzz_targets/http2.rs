@@ -159,7 +159,7 @@ fuzz_target!(|data: &[u8]| {
     client.borrow_mut().send(SETTINGS, 0, 0, &[]);
     let options = Options {
         streams_max: 8,
-        ping_interval_min: Duration::ZERO,
+        ping_interval_min: Some(Duration::ZERO),
     };
     let mut connection = Connection::new(Socket(Rc::clone(&client)), &options);
     let (mut input, mut streams) = (Input(data), Vec::new());

@@ -23,6 +23,7 @@ mod method;
 pub mod metrics;
 pub mod policy;
 mod record;
+pub mod reflection;
 mod slow;
 mod status;
 mod steps;

@@ -322,13 +322,20 @@ pub const CLIENT_PAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Time for such a page.
 pub const CLIENT_PAGE_TIMEOUT_MS: u64 = 10_000;
 
+/// Largest request to the reflection service of gRPC, which has only a name.
+pub const REFLECTION_REQUEST_BYTES_MAX: usize = 4 * 1024;
+
 /// Bytes of an HTTP request's body that are received although nobody reads them, as in Go.
 pub const HTTP_DISCARDED_BYTES_MAX: usize = 256 * 1024;
+/// Time for which the end of an HTTP/2 response waits for the rest of such a body.
+pub const HTTP_DISCARD_MS: u64 = 1_000;
 /// Bytes of a JSON request for each byte of the largest message: base64 needs a third more, and there
 /// may be names and spaces.
 pub const JSON_BYTES_PER_MESSAGE_BYTE: usize = 2;
 /// Bytes of a JSON response that are translated before the client has taken them.
 pub const JSON_UNSENT_BYTES: usize = 64 * 1024;
+/// Bytes of longer messages that all JSON streams hold, so that each is sent as one HTTP chunk.
+pub const JSON_LINES_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Lists and objects inside one another in a JSON request, as in Go.
 pub const JSON_SYNTAX_DEPTH_MAX: usize = 10_000;
 /// Messages inside one another in a JSON request or response: more than the deepest transaction has,

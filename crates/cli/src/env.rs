@@ -15,8 +15,8 @@ pub type Variable = (String, String);
 pub enum Finding {
     /// The flag got its value.
     Used(Variable),
-    /// It has the prefix, but is empty or has no flag.
-    Unknown(Variable),
+    /// It has the prefix, but is empty or has no flag. Its value may be another program's secret.
+    Unknown(String),
     /// Its flag was given on the command line, too. Later variables were not checked.
     Conflict(String),
 }
@@ -92,7 +92,7 @@ pub fn apply(settings: &mut Settings, prefix: &str, variables: &[Variable], give
         }
         used.push(name);
     }
-    for variable @ (name, _) in variables {
+    for (name, _) in variables {
         if used.contains(name) {
             continue;
         }
@@ -104,7 +104,7 @@ pub fn apply(settings: &mut Settings, prefix: &str, variables: &[Variable], give
             .strip_prefix(prefix)
             .is_some_and(|rest| rest.starts_with('_'))
         {
-            report.findings.push(Finding::Unknown(variable.clone()));
+            report.findings.push(Finding::Unknown(name.clone()));
         }
     }
     report
@@ -155,7 +155,7 @@ mod tests {
         assert!(!settings.is_given(&NAME));
         assert_eq!(
             report.findings,
-            [Finding::Unknown(variable("ETCD_A_NAME", ""))]
+            [Finding::Unknown("ETCD_A_NAME".to_owned())]
         );
     }
 
@@ -190,6 +190,6 @@ mod tests {
     #[test]
     fn the_prefix_ends_at_the_underscore() {
         let (_, report) = run(&[], &[("ETCDCTL_API", "3"), ("ETCD_", "1")]);
-        assert_eq!(report.findings, [Finding::Unknown(variable("ETCD_", "1"))]);
+        assert_eq!(report.findings, [Finding::Unknown("ETCD_".to_owned())]);
     }
 }

@@ -141,11 +141,11 @@ impl Invocation {
         for finding in &report.findings {
             match finding {
                 Finding::Used(_) => {}
-                Finding::Unknown((name, value)) => log(&Entry::new(
+                Finding::Unknown(name) => log(&Entry::new(
                     Level::Warn,
                     "unrecognized environment variable",
                 )
-                .with("environment-variable", format!("{name}={value}"))),
+                .with("environment-variable", name.as_str())),
                 Finding::Conflict(name) => {
                     let text = "conflicting environment variable is shadowed by corresponding \
                                 command-line flag (either unset environment variable or disable \

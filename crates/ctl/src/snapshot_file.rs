@@ -7,8 +7,8 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, OnceLock};
 use std::thread;
 
-use bytes::{Bytes, BytesMut};
 use aws_lc_rs::digest::{Context, SHA256};
+use bytes::{Bytes, BytesMut};
 use tenet_bolt::{Source, SourceError};
 use tenet_cli::go::error_words;
 

@@ -15,9 +15,9 @@ pub use listen::listen;
 pub use tunnel::connect_or_tunnel;
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use tokio::net::{TcpStream, ToSocketAddrs};
+use tokio::net::{TcpSocket, TcpStream, ToSocketAddrs};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -72,8 +72,20 @@ impl From<DialError> for io::Error {
 /// # Errors
 /// If the host has no address, or none is reachable. The error is that of the first address.
 pub async fn connect(host: &str, port: u16) -> Result<TcpStream, DialError> {
+    connect_from(host, port, None).await
+}
+
+/// Like [`connect`], from the local address `source` if one is given.
+///
+/// # Errors
+/// As [`connect`].
+pub async fn connect_from(
+    host: &str,
+    port: u16,
+    source: Option<IpAddr>,
+) -> Result<TcpStream, DialError> {
     let host = if host.is_empty() { "localhost" } else { host };
-    connect_to((host, port), host).await
+    connect_to((host, port), host, source).await
 }
 
 /// Connects to `host:port`, where an IPv6 address is in brackets.
@@ -83,28 +95,35 @@ pub async fn connect(host: &str, port: u16) -> Result<TcpStream, DialError> {
 pub async fn connect_text(address: &str) -> Result<TcpStream, DialError> {
     match address.strip_prefix(':').map(str::parse) {
         Some(Ok(port)) => connect("", port).await,
-        _ => connect_to(address, address).await,
+        _ => connect_to(address, address, None).await,
     }
 }
 
-async fn connect_to(place: impl ToSocketAddrs, shown: &str) -> Result<TcpStream, DialError> {
+async fn connect_to(
+    place: impl ToSocketAddrs,
+    shown: &str,
+    source: Option<IpAddr>,
+) -> Result<TcpStream, DialError> {
     let unknown = |error| DialError::Lookup {
         host: shown.to_owned(),
         error,
     };
     let found = tokio::net::lookup_host(place).await;
     let found = found.map_err(|error| unknown(Some(error)))?.collect();
-    first_of(found).await.ok_or_else(|| unknown(None))?
+    first_of(found, source).await.ok_or_else(|| unknown(None))?
 }
 
 /// Connects to the first address that accepts; `None` if there is no address.
-async fn first_of(addresses: Vec<SocketAddr>) -> Option<Result<TcpStream, DialError>> {
+async fn first_of(
+    addresses: Vec<SocketAddr>,
+    source: Option<IpAddr>,
+) -> Option<Result<TcpStream, DialError>> {
     let mut waiting = in_turns(addresses).into_iter().enumerate();
     let mut attempts = JoinSet::new();
     let mut failure: Option<(usize, DialError)> = None;
     loop {
         if let Some((place, address)) = waiting.next() {
-            attempts.spawn(async move { (place, address, TcpStream::connect(address).await) });
+            attempts.spawn(async move { (place, address, attempt(address, source).await) });
         }
         let ended = tokio::select! {
             ended = attempts.join_next() => ended,
@@ -122,6 +141,17 @@ async fn first_of(addresses: Vec<SocketAddr>) -> Option<Result<TcpStream, DialEr
             None => return failure.map(|(_, failure)| Err(failure)),
         }
     }
+}
+
+async fn attempt(address: SocketAddr, source: Option<IpAddr>) -> io::Result<TcpStream> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    if let Some(source) = source {
+        socket.bind(SocketAddr::new(source, 0))?;
+    }
+    socket.connect(address).await
 }
 
 /// The addresses with alternating families, starting with that of the first.
@@ -171,6 +201,15 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_connection_comes_from_the_given_address() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let source = IpAddr::from([127, 0, 0, 7]);
+        let _stream = connect_from("localhost", port, Some(source)).await.unwrap();
+        assert_eq!(listener.accept().await.unwrap().1.ip(), source);
+    }
+
+    #[tokio::test]
     async fn a_port_without_a_host_is_on_this_machine() {
         let (_listener, address) = listener("127.0.0.1:0");
         let stream = connect_text(&format!(":{}", address.port())).await;
@@ -181,7 +220,10 @@ mod tests {
     async fn a_refusing_address_is_followed_by_the_next() {
         let (_refusing, refuses) = refusing();
         let (_listener, answers) = listener("127.0.0.1:0");
-        let stream = first_of(vec![refuses, answers]).await.unwrap().unwrap();
+        let stream = first_of(vec![refuses, answers], None)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(stream.peer_addr().unwrap(), answers);
     }
 
@@ -190,7 +232,7 @@ mod tests {
     async fn a_silent_address_is_followed_by_the_next() {
         let (_held, hangs) = silent().await;
         let (_listener, answers) = listener("127.0.0.1:0");
-        let stream = first_of(vec![hangs, answers]).await.unwrap().unwrap();
+        let stream = first_of(vec![hangs, answers], None).await.unwrap().unwrap();
         assert_eq!(stream.peer_addr().unwrap(), answers);
     }
 
@@ -198,13 +240,16 @@ mod tests {
     async fn the_error_is_that_of_the_first_address() {
         let (_one, first) = refusing();
         let (_two, second) = refusing();
-        let error = first_of(vec![first, second]).await.unwrap().unwrap_err();
+        let error = first_of(vec![first, second], None)
+            .await
+            .unwrap()
+            .unwrap_err();
         let DialError::Connect { address, error } = error else {
             panic!("{error:?}")
         };
         assert_eq!(address, first);
         assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
-        assert!(first_of(Vec::new()).await.is_none());
+        assert!(first_of(Vec::new(), None).await.is_none());
     }
 
     #[tokio::test]

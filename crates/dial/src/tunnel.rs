@@ -2,7 +2,7 @@
 //!
 //! As in Go, this machine is always reached directly.
 
-use crate::{DialError, connect};
+use crate::{DialError, connect_from};
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
@@ -19,16 +19,22 @@ static PROXY: LazyLock<Matcher> = LazyLock::new(|| {
     matcher.no(variable("NO_PROXY")).build_lossy()
 });
 
-/// Like [`connect`], but through the proxy if the environment names one for this host.
+/// Like [`connect_from`], but through the proxy if the environment names one for this host.
 ///
 /// # Errors
-/// As [`connect`], and if the proxy is unreachable or refuses.
-pub async fn connect_or_tunnel(host: &str, port: u16) -> Result<TcpStream, DialError> {
+/// As [`connect_from`], and if the proxy is unreachable or refuses.
+pub async fn connect_or_tunnel(
+    host: &str,
+    port: u16,
+    source: Option<IpAddr>,
+) -> Result<TcpStream, DialError> {
     let found = remote(host, port).and_then(|target| Some((PROXY.intercept(&target)?, target)));
     let Some((proxy, target)) = found else {
-        return connect(host, port).await;
+        return connect_from(host, port, source).await;
     };
-    let mut tunnel = Tunnel::new(proxy.uri().clone(), HttpConnector::new());
+    let mut connector = HttpConnector::new();
+    connector.set_local_address(source);
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), connector);
     if let Some(credentials) = proxy.basic_auth() {
         tunnel = tunnel.with_auth(credentials.clone());
     }

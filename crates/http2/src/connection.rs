@@ -39,8 +39,8 @@ thread_local! {
 pub struct Options {
     /// Maximum number of open streams. Further ones are refused.
     pub streams_max: u32,
-    /// Minimum interval between pings of the client.
-    pub ping_interval_min: Duration,
+    /// Minimum interval between pings of the client; `None` allows any number.
+    pub ping_interval_min: Option<Duration>,
 }
 
 /// Why a connection has ended.

@@ -79,6 +79,8 @@ pub(crate) struct FieldList {
     scheme: Option<Text>,
     authority: Option<Text>,
     path: Option<Text>,
+    /// The value of `content-length`.
+    pub(crate) body_bytes: Option<u64>,
     size_bytes: usize,
     is_malformed: bool,
 }
@@ -100,8 +102,9 @@ impl FieldList {
             return;
         }
         let name = field.name.of(buffer);
-        self.is_malformed |= !field.is_valid() || name == b"connection";
+        self.is_malformed |= !field.is_valid();
         if name.first() != Some(&b':') {
+            self.check(name, field.value, buffer);
             return self.regular.push((field.name, field.value));
         }
         let part = match name {
@@ -113,6 +116,30 @@ impl FieldList {
         };
         let is_repeated = part.replace(field.value).is_some();
         self.is_malformed |= is_repeated || !self.regular.is_empty();
+    }
+
+    /// Applies the rules for single fields (RFC 9113, sections 8.1.1 and 8.2.2).
+    #[inline]
+    fn check(&mut self, name: &[u8], value: Text, buffer: &[u8]) {
+        self.is_malformed |= match name {
+            b"connection" | b"keep-alive" | b"proxy-connection" | b"transfer-encoding"
+            | b"upgrade" => true,
+            b"te" => !value.of(buffer).eq_ignore_ascii_case(b"trailers"),
+            b"content-length" => {
+                let digits = str::from_utf8(value.of(buffer)).ok();
+                let digits = digits.filter(|digits| !digits.starts_with('+'));
+                let len = digits.and_then(|digits| digits.parse().ok());
+                let before = std::mem::replace(&mut self.body_bytes, len);
+                len.is_none() || before.is_some_and(|before| Some(before) != len)
+            }
+            _ => false,
+        };
+    }
+
+    /// Whether the block has fields that only the head of a request may have.
+    pub(crate) fn has_pseudo_fields(&self) -> bool {
+        let parts = [self.method, self.scheme, self.authority, self.path];
+        parts.iter().any(Option::is_some)
     }
 
     fn is_too_large(&self) -> bool {

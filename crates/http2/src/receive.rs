@@ -58,7 +58,7 @@ pub(crate) struct Receiver {
     /// The highest stream that the client has opened.
     last: StreamId,
     streams_max: usize,
-    pings: PingLimiter,
+    pings: Option<PingLimiter>,
     empty_frames: usize,
     drain: Drain,
 }
@@ -71,7 +71,7 @@ impl Receiver {
             fields: FieldList::default(),
             last: StreamId::default(),
             streams_max: options.streams_max as usize,
-            pings: PingLimiter::new(options.ping_interval_min),
+            pings: options.ping_interval_min.map(PingLimiter::new),
             empty_frames: 0,
             drain: Drain::No,
         }
@@ -251,14 +251,29 @@ impl Receiver {
         if id > self.last {
             self.last = id;
             self.request(id, ends, streams, accept);
-        } else if ends {
-            // Trailers, whose fields nobody needs.
-            streams.receive(id, &[], 0, true)?;
         } else {
-            streams.reset(id, Reason::Protocol);
+            self.trailers(id, ends, streams)?;
         }
         self.fields.clear();
         self.decoder.end_block();
+        Ok(())
+    }
+
+    /// Handles a block on a stream that is not new. Nobody needs its fields.
+    #[cold]
+    fn trailers(&self, id: StreamId, ends: bool, streams: &mut Streams) -> Result<(), Violation> {
+        let is_request = self.fields.has_pseudo_fields();
+        // Trailers may cross the end of their stream, but a request needs a new one.
+        if is_request && !streams.is_open(id) {
+            return Err(match id == self.last {
+                true => Violation::new(Reason::StreamClosed, "a request is on a closed stream"),
+                false => Violation::protocol("a new stream has a lower number than the last"),
+            });
+        }
+        if streams.has_request_ended(id) || (ends && !is_request) {
+            return streams.receive(id, &[], 0, true);
+        }
+        streams.reset(id, Reason::Protocol);
         Ok(())
     }
 
@@ -267,12 +282,14 @@ impl Receiver {
         if self.is_drained() || streams.count() >= self.streams_max {
             return streams.output.reset(id, Reason::RefusedStream);
         }
-        streams.open(id, ends);
+        let body_bytes = self.fields.body_bytes;
+        streams.open(id, ends, body_bytes);
         let head = RequestHead {
             list: &self.fields,
             buffer: self.decoder.buffer(),
         };
         match head.flaw() {
+            None if ends && body_bytes > Some(0) => streams.reset(id, Reason::Protocol),
             None => accept(id, head),
             Some(Flaw::Malformed) => streams.reset(id, Reason::Protocol),
             Some(Flaw::TooLarge) => {
@@ -305,7 +322,8 @@ impl Receiver {
         } else {
             Activity::Idle
         };
-        match self.pings.count(Instant::now(), activity) {
+        let pings = self.pings.as_mut();
+        match pings.is_some_and(|pings| pings.count(Instant::now(), activity)) {
             true => Err(too_many("too_many_pings")),
             false => Ok(()),
         }

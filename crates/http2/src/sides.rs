@@ -16,7 +16,7 @@ use tokio::time::Instant;
 pub struct Gone;
 
 /// A stream of a connection.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Handle {
     streams: Arc<Mutex<Streams>>,
     id: StreamId,
@@ -46,8 +46,8 @@ pub(crate) fn sides(streams: &Arc<Mutex<Streams>>, id: StreamId) -> (RequestBody
     (RequestBody(handle()), responder)
 }
 
-/// The body of a request.
-#[derive(Debug)]
+/// The body of a request. Clones take from the same bytes, and only one may wait at a time.
+#[derive(Clone, Debug)]
 pub struct RequestBody(Handle);
 
 impl RequestBody {

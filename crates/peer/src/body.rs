@@ -4,6 +4,7 @@
 //! bytes only, never for the claimed length.
 
 use crate::metrics::PeerCounts;
+use crate::network;
 use bytes::{Bytes, BytesMut};
 use futures_core::Stream;
 use http_body::{Body, Frame};
@@ -14,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SILENCE_MS, PEER_SNAPSHOT_UNREAD_MS};
+use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SNAPSHOT_UNREAD_MS};
 use tenet_proto::peer::Form;
 use tokio::time::timeout;
 
@@ -86,7 +87,7 @@ pub(crate) enum ReadError {
     Crowded,
     /// The next piece did not arrive in time.
     #[error("no data for {waited_ms} ms")]
-    Slow { waited_ms: u64 },
+    Slow { waited_ms: u128 },
     /// The connection broke, or the peer did not send HTTP.
     #[error("{0}")]
     Broken(String),
@@ -94,13 +95,20 @@ pub(crate) enum ReadError {
 
 /// The next piece of a body, or `None` at its end.
 pub(crate) async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, ReadError> {
-    next_piece_within(body, PEER_SILENCE_MS).await
+    next_piece_within(body, network::silence()).await
 }
 
-async fn next_piece_within(body: &mut Incoming, wait_ms: u64) -> Result<Option<Bytes>, ReadError> {
+async fn next_piece_within(
+    body: &mut Incoming,
+    wait: Duration,
+) -> Result<Option<Bytes>, ReadError> {
     loop {
-        match timeout(Duration::from_millis(wait_ms), body.frame()).await {
-            Err(_) => return Err(ReadError::Slow { waited_ms: wait_ms }),
+        match timeout(wait, body.frame()).await {
+            Err(_) => {
+                return Err(ReadError::Slow {
+                    waited_ms: wait.as_millis(),
+                });
+            }
             Ok(None) => return Ok(None),
             Ok(Some(Err(error))) => {
                 return Err(ReadError::Broken(crate::CallError::http(error).to_string()));
@@ -235,14 +243,14 @@ impl Database {
     /// # Errors
     /// If the sender sends nothing for too long, or the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Bytes>, DatabaseError> {
-        let wait_ms = match self.form {
-            Form::File => PEER_SILENCE_MS,
+        let wait = match self.form {
+            Form::File => network::silence(),
             // They are generated while they are sent, and one stall must not waste gigabytes.
-            Form::Entries => PEER_SNAPSHOT_UNREAD_MS,
+            Form::Entries => Duration::from_millis(PEER_SNAPSHOT_UNREAD_MS).max(network::silence()),
         };
         let piece = match self.first.take().filter(|first| !first.is_empty()) {
             Some(first) => Some(first),
-            None => next_piece_within(&mut self.body, wait_ms)
+            None => next_piece_within(&mut self.body, wait)
                 .await
                 .map_err(|error| DatabaseError {
                     received_bytes: self.received_bytes,

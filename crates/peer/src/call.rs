@@ -6,6 +6,7 @@
 
 use crate::body::{ReadError, RequestBody, read_all};
 use crate::connect::{Connection, Connector};
+use crate::network;
 use crate::url::PeerUrl;
 use bytes::Bytes;
 use http::header::HOST;
@@ -71,7 +72,11 @@ impl CallError {
     pub(crate) fn http(error: hyper::Error) -> CallError {
         use std::error::Error as _;
         CallError::Http(match error.source() {
-            Some(source) => format!("{error}: {source}"),
+            // In TLS 1.3, a rejection of our certificate arrives after the handshake.
+            Some(source) => match source.downcast_ref() {
+                Some(source) => format!("{error}: {}", tenet_tls::reason_of(source)),
+                None => format!("{error}: {source}"),
+            },
             None => error.to_string(),
         })
     }
@@ -169,7 +174,7 @@ impl Pool {
                 },
             }
         }
-        let patience = Duration::from_millis(PEER_SILENCE_MS);
+        let patience = network::silence();
         let mut connection = self.connector.open(url, patience).await?;
         let response = connection
             .sender

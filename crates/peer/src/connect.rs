@@ -2,6 +2,7 @@
 
 use crate::body::RequestBody;
 use crate::call::CallError;
+use crate::network;
 use crate::url::{PeerUrl, Place};
 use crate::write_timeout::WriteTimeout;
 use hyper::client::conn::http1;
@@ -82,9 +83,10 @@ impl Connector {
     async fn socket(&self, url: &PeerUrl) -> Result<Box<dyn Socket>, CallError> {
         match url.place() {
             Place::Tcp { host, port } => {
+                let source = network::source();
                 let stream = match url.is_secure() {
-                    true => tenet_dial::connect_or_tunnel(host, *port).await,
-                    false => tenet_dial::connect(host, *port).await,
+                    true => tenet_dial::connect_or_tunnel(host, *port, source).await,
+                    false => tenet_dial::connect_from(host, *port, source).await,
                 };
                 let stream = stream.map_err(io::Error::from).and_then(prepared);
                 let stream = stream.map_err(CallError::Connect)?;

@@ -26,6 +26,7 @@ mod headers;
 mod link;
 mod log_limit;
 mod metrics;
+mod network;
 mod options;
 mod peer;
 mod picker;
@@ -48,6 +49,7 @@ pub use handler::{
     Handler, LeaseError, PromoteError, QueueFull, ReceiveSnapshotError, ResponseFuture,
 };
 pub use metrics::{Metrics, PeerCounts};
+pub use network::Network;
 pub use options::Options;
 pub use serve::PeerServer;
 pub use snapshot::DatabaseStream;

@@ -4,16 +4,15 @@
 
 use crate::body::RequestBody;
 use crate::call::{CallError, PeerResponse};
+use crate::network;
 use crate::peer::{Contact, Tasks};
 use crate::queue::{QueueReceiver, QueueSender, queue};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Method, Request, StatusCode};
 use prost::Message as _;
 use std::sync::Arc;
-use std::time::Duration;
 use tenet_base::limits::{
     PEER_POSTS_MAX, PEER_POSTS_WAITING_MAX, PEER_QUEUE_BYTES_MAX, PEER_REQUEST_BYTES_MAX,
-    PEER_SILENCE_MS,
 };
 use tenet_proto::raftpb::Message;
 use tokio::sync::Mutex;
@@ -68,7 +67,7 @@ async fn run(contact: Arc<Contact>, queue: Arc<Mutex<QueueReceiver>>) {
 async fn post(contact: &Contact, bytes: bytes::Bytes) -> Result<(), CallError> {
     let url = contact.picker.pick();
     let request = request(contact, "/raft", "application/protobuf", bytes.into());
-    let patience = contact.shared.options.dial_timeout + Duration::from_millis(PEER_SILENCE_MS);
+    let patience = contact.shared.options.dial_timeout + network::silence();
     let called = contact
         .shared
         .pool

@@ -4,12 +4,13 @@
 
 use crate::body::RequestBody;
 use crate::call::CallError;
+use crate::network;
 use crate::peer::Contact;
 use http::{Request, StatusCode, Uri};
 use jiff::Timestamp;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{PEER_PROBE_INTERVAL_MS, PEER_REQUEST_BYTES_MAX, PEER_SILENCE_MS};
+use tenet_base::limits::{PEER_PROBE_INTERVAL_MS, PEER_REQUEST_BYTES_MAX};
 use tokio::time::{Instant as Due, sleep_until};
 
 /// Interval of reports while probes succeed.
@@ -103,7 +104,7 @@ async fn probe(contact: &Contact, probed: &mut Probed) {
 async fn ask(contact: &Contact) -> Result<Timestamp, CallError> {
     let mut request = Request::new(RequestBody::empty());
     *request.uri_mut() = Uri::from_static("/raft/probing");
-    let patience = Duration::from_millis(PEER_SILENCE_MS);
+    let patience = network::silence();
     let url = contact.picker.pick();
     let pool = &contact.shared.pool;
     let answered = pool

@@ -6,6 +6,7 @@ use crate::connect::Connection;
 use crate::headers::{self, SERVER_VERSION, Version};
 use crate::link::Kind;
 use crate::log_limit::LogLimit;
+use crate::network;
 use crate::peer::Contact;
 use bytes::Bytes;
 use http::header::HeaderValue;
@@ -13,9 +14,7 @@ use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits::{
-    PEER_DIAL_INTERVAL_MS, PEER_LOG_AGAIN_MS, PEER_REQUEST_BYTES_MAX, PEER_SILENCE_MS,
-};
+use tenet_base::limits::{PEER_DIAL_INTERVAL_MS, PEER_LOG_AGAIN_MS, PEER_REQUEST_BYTES_MAX};
 use tenet_proto::peer::{AppendDecoder, MessageDecoder, StreamError, is_link_heartbeat};
 use tenet_proto::raftpb::Message;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -121,7 +120,7 @@ async fn open(
     url: &crate::PeerUrl,
 ) -> Result<(Incoming, Connection), CallError> {
     let options = &contact.shared.options;
-    let patience = Duration::from_millis(PEER_SILENCE_MS);
+    let patience = network::silence();
     let mut request = Request::new(RequestBody::empty());
     *request.uri_mut() = format!("{}/{}", kind.path(), options.local)
         .parse()

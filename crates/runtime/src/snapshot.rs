@@ -6,8 +6,8 @@
 
 use crate::background;
 use crate::node::{ETCD_CLUSTER_VERSION, Node};
-use bytes::Bytes;
 use aws_lc_rs::digest::{Context, SHA256};
+use bytes::Bytes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{

@@ -2,6 +2,7 @@
 //! file descriptor limit.
 
 use crate::log;
+use nix::libc;
 use rustix::process::{Resource, getrlimit};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -79,6 +80,19 @@ fn grow_descriptor_table() {
     let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), last as i32);
 }
 
+/// Signals that would end the process by default, and that etcd survives.
+const IGNORED: [i32; 9] = [
+    libc::SIGUSR1,
+    libc::SIGUSR2,
+    libc::SIGALRM,
+    libc::SIGVTALRM,
+    libc::SIGPROF,
+    libc::SIGXCPU,
+    libc::SIGXFSZ,
+    libc::SIGIO,
+    libc::SIGPWR,
+];
+
 /// The signals that stop the process.
 pub(crate) struct Signals {
     interrupt: Signal,
@@ -93,8 +107,13 @@ pub(crate) struct Received {
 }
 
 impl Signals {
-    /// Installs the handlers.
+    /// Installs the handlers, also for the signals that programs in Go ignore.
     pub(crate) fn catch() -> io::Result<Signals> {
+        let real_time = libc::SIGRTMIN()..=libc::SIGRTMAX();
+        for number in IGNORED.into_iter().chain(real_time) {
+            // The handler stays. Unlike `SIG_IGN`, children do not inherit it.
+            drop(signal(SignalKind::from_raw(number))?);
+        }
         Ok(Signals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,

@@ -21,5 +21,6 @@ mod running;
 mod security;
 mod spans;
 mod srv;
+mod vars;
 
 pub use program::main;

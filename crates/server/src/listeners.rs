@@ -65,7 +65,6 @@ impl Listeners {
 fn open_for_clients(config: &ServerConfig) -> Result<Vec<Opened>, ListenError> {
     let options = SocketOptions {
         reuse_port: config.socket_reuse_port,
-        unacknowledged_max: config.keepalive.timeout.unwrap_or_default(),
     };
     let client = if config.listen_client_http_urls.is_empty() {
         Role::Client
@@ -99,7 +98,6 @@ fn open_for_clients(config: &ServerConfig) -> Result<Vec<Opened>, ListenError> {
 fn open_for_peers(config: &ServerConfig) -> Result<Vec<Listener>, ListenError> {
     let options = SocketOptions {
         reuse_port: config.socket_reuse_port,
-        unacknowledged_max: Duration::ZERO,
     };
     let urls = config.listen_peer_urls.iter();
     urls.map(|url| Listener::bind(url, options)).collect()

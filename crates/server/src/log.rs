@@ -91,13 +91,13 @@ pub(crate) fn write(entry: &Entry) {
     if entry.level < level_in_use() || !log.sampler.admits(entry, now) {
         return;
     }
-    match log.form {
-        Form::Lines(format) => log.outputs.write_as(entry.level, &entry.line(format, now)),
-        Form::Sentences if entry.level >= Level::Warn => {
-            log.outputs.write_as(entry.level, &sentence(entry))
-        }
-        Form::Sentences => {}
-    }
+    let line = match log.form {
+        Form::Lines(format) => entry.line(format, now),
+        Form::Sentences if entry.level >= Level::Warn => sentence(entry),
+        Form::Sentences => return,
+    };
+    // There is no other place to report a failure.
+    let _ = log.outputs.write_as(entry.level, &line);
 }
 
 fn sentence(entry: &Entry) -> String {

@@ -1,12 +1,12 @@
 //! The level of the log, changed while the server runs: `PUT /config/local/log`, as in etcd up to 3.4.
 //!
 //! More lines cost time and disk space, and fewer hide what somebody does. So only callers on this
-//! machine and those with a client certificate may change it.
+//! machine and those with a client certificate may change it. While authentication is enabled,
+//! the transport also requires the role root.
 
 use crate::log;
-use crate::pages::{TEXT, problem, response};
+use crate::pages::{TEXT, not_allowed, problem, response};
 use bytes::Bytes;
-use http::header::{ALLOW, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -50,13 +50,7 @@ where
             }
             Err(why) => problem(StatusCode::BAD_REQUEST, &why),
         },
-        _ => {
-            let mut refused = problem(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            refused
-                .headers_mut()
-                .insert(ALLOW, HeaderValue::from_static("GET, PUT"));
-            refused
-        }
+        _ => not_allowed("GET, PUT"),
     }
 }
 

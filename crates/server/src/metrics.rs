@@ -14,6 +14,9 @@ pub(crate) fn add(config: &ServerConfig, peers: &Arc<Peers>, collectors: &mut Co
     let measured = Arc::clone(peers);
     collectors.add(move |page| measured.collect(page));
     add_certificates(config, collectors);
+    if config.audit.is_some() {
+        collectors.add(crate::audit::collect);
+    }
     let features = config.features.clone();
     collectors.add(move |page| collect_features(&features, page));
 }

@@ -1,11 +1,12 @@
 //! The pages that client listeners serve beside etcd's HTTP paths: those of `tenet-web`, the level
-//! of the log, and profiles.
+//! of the log, variables and profiles.
 
-use crate::{log_level, profile};
+use crate::{log_level, profile, vars};
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
+use http::header::{ALLOW, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use http::{Request, Response, StatusCode};
 use http_body_util::Full;
+use std::future::ready;
 use tenet_api::Caller;
 use tenet_transport::{PageBody, PageResponse, Pages};
 #[cfg(feature = "web")]
@@ -18,8 +19,6 @@ pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) struct ServedPages {
     #[cfg(feature = "web")]
     pub(crate) web: Option<Web>,
-    /// Knows whether authentication is enabled.
-    #[cfg(feature = "web")]
     pub(crate) node: tenet_runtime::Node,
     /// Whether profiles of this process are served.
     pub(crate) profiles: bool,
@@ -31,7 +30,12 @@ impl Pages for ServedPages {
         if self.web.is_some() && tenet_web::has(path) {
             return true;
         }
-        path == log_level::PATH || self.profiles && path.starts_with(profile::PATH)
+        [log_level::PATH, vars::PATH].contains(&path)
+            || self.profiles && path.starts_with(profile::PATH)
+    }
+
+    fn needs_root(&self, path: &str) -> bool {
+        path == log_level::PATH
     }
 
     fn answer<'a>(&'a self, request: Request<PageBody>, caller: &'a Caller) -> PageResponse<'a> {
@@ -41,15 +45,24 @@ impl Pages for ServedPages {
         {
             return Box::pin(web.answer(request, caller, self.node.auth_is_enabled()));
         }
-        if request.uri().path() == log_level::PATH {
-            return Box::pin(log_level::answer(request, caller));
+        match request.uri().path() {
+            log_level::PATH => Box::pin(log_level::answer(request, caller)),
+            vars::PATH => Box::pin(ready(vars::answer(request.method(), &self.node))),
+            _ => Box::pin(profile::answer(request.uri().clone())),
         }
-        Box::pin(profile::answer(request.uri().clone()))
     }
 }
 
 pub(crate) fn problem(status: StatusCode, why: &str) -> Response<Full<Bytes>> {
     response(status, TEXT, format!("{why}\n"))
+}
+
+/// The response to a method that a page does not have.
+pub(crate) fn not_allowed(methods: &'static str) -> Response<Full<Bytes>> {
+    let mut refused = problem(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+    let methods = HeaderValue::from_static(methods);
+    refused.headers_mut().insert(ALLOW, methods);
+    refused
 }
 
 /// A page. Browsers must not guess another type for the text of an error.

@@ -83,6 +83,7 @@ async fn run(
     peer_runtime: &Handle,
     shows_banner: bool,
 ) -> Result<Ending, Vec<Entry>> {
+    config.network.apply();
     let signals = Signals::catch();
     let mut signals = signals.map_err(|error| config.start_failure(&error.to_string()))?;
     // Listen before starting the member, so that a failure leaves no data directory behind.

@@ -285,10 +285,8 @@ fn serve_options(
     }
 }
 
-#[cfg_attr(not(feature = "web"), expect(unused_variables))]
 fn pages(config: &ServerConfig, node: &Node) -> ServedPages {
     ServedPages {
-        #[cfg(feature = "web")]
         node: node.clone(),
         #[cfg(feature = "web")]
         web: match config.console {

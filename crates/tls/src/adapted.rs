@@ -129,7 +129,8 @@ fn supported(mut extensions: Values<'_>, place: Place) -> Option<Vec<u8>> {
         let (extension, rest) = list.split_next()?;
         list = Values(rest);
         let id = Values(Values(extension).expect(SEQUENCE)?).expect(OID)?;
-        let is_dropped = POLICIES.contains(&id) || (place == Place::Leaf && id == BASIC_CONSTRAINTS);
+        let is_dropped =
+            POLICIES.contains(&id) || (place == Place::Leaf && id == BASIC_CONSTRAINTS);
         if !is_dropped {
             kept.extend_from_slice(extension);
         }

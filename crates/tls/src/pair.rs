@@ -4,10 +4,10 @@
 //! is invalid, handshakes fail until it is fixed, as in etcd. Using the old pair instead would hide
 //! the mistake until the next restart.
 
+use crate::adapted::Adapted;
 use crate::certificate::Facts;
 use crate::error::TlsError;
 use crate::files::PairFiles;
-use crate::adapted::Adapted;
 use rustls::client::ResolvesClientCert;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;

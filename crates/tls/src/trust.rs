@@ -4,8 +4,8 @@
 //! this does, as Go does: whether it may sign others, for which usage, and whether it is valid now.
 //! A leaf certificate that is trusted itself needs no path.
 
-use crate::error::TlsError;
 use crate::adapted::{Adapted, OverOriginal};
+use crate::error::TlsError;
 use crate::pair::certificates;
 use crate::verify::{refused, rustls_error};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor, UnixTime};

@@ -1,10 +1,10 @@
 //! Verifies the certificates of servers and clients: first the chain, then the names that flags
 //! allow.
 
+use crate::adapted::Adapted;
 use crate::certificate::Facts;
 use crate::error::TlsError;
 use crate::files::{Allowed, TlsFiles};
-use crate::adapted::Adapted;
 use crate::trust::{Trusted, Usage};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{

@@ -192,10 +192,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut args = std::env::args().skip(1);
     let address = args.next().unwrap_or_else(|| "127.0.0.1:2379".into());
     let url = Url::parse(&format!("http://{address}")).map_err(|error| error.to_string())?;
-    let socket = SocketOptions {
-        reuse_port: false,
-        unacknowledged_max: Duration::from_secs(20),
-    };
+    let socket = SocketOptions { reuse_port: false };
     let listener = Listener::bind(&url, socket)?;
     let batcher = (args.next().as_deref() == Some("batch")).then(batcher);
     let empty = Empty {

@@ -22,9 +22,6 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 pub struct SocketOptions {
     /// Whether other processes may listen on the same port (`--socket-reuse-port`).
     pub reuse_port: bool,
-    /// Time after which a connection with unacknowledged data is closed (`TCP_USER_TIMEOUT`); zero
-    /// for the default of the system.
-    pub unacknowledged_max: Duration,
 }
 
 /// Why listening on a URL failed. The texts are Go's.
@@ -58,7 +55,6 @@ pub struct Listener {
     kind: Kind,
     /// Whether connections with TLS, without it or both are accepted.
     pub schemes: Schemes,
-    options: SocketOptions,
     /// The address as it is logged, with the port that the system has chosen for port 0.
     pub address: String,
 }
@@ -133,7 +129,7 @@ impl Listener {
     /// If the address does not resolve or is in use.
     pub fn bind(url: &Url, options: SocketOptions) -> Result<Listener, ListenError> {
         let mut listener = if url.is_unix() {
-            bind_unix(url, options)?
+            bind_unix(url)?
         } else {
             bind_tcp(url, options)?
         };
@@ -151,7 +147,7 @@ impl Listener {
         match &self.kind {
             Kind::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
-                self.prepare(&stream)?;
+                prepare(&stream)?;
                 Ok((Connection::Tcp(stream), plain(remote).to_string()))
             }
             Kind::Unix(listener, path) => {
@@ -160,21 +156,16 @@ impl Listener {
             }
         }
     }
+}
 
-    /// Sets options of a connection: no delay, since responses are written whole; keepalive and a
-    /// limit for unacknowledged data, to detect clients that have disappeared.
-    fn prepare(&self, stream: &TcpStream) -> io::Result<()> {
-        stream.set_nodelay(true)?;
-        let socket = SockRef::from(stream);
-        let probes = TcpKeepalive::new()
-            .with_time(PROBE_INTERVAL)
-            .with_interval(PROBE_INTERVAL);
-        socket.set_tcp_keepalive(&probes)?;
-        if !self.options.unacknowledged_max.is_zero() {
-            socket.set_tcp_user_timeout(Some(self.options.unacknowledged_max))?;
-        }
-        Ok(())
-    }
+/// Sets options of a connection: no delay, since responses are written whole, and keepalive, to
+/// detect clients that have disappeared. `TCP_USER_TIMEOUT` would also reset a client that pauses.
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let probes = TcpKeepalive::new()
+        .with_time(PROBE_INTERVAL)
+        .with_interval(PROBE_INTERVAL);
+    SockRef::from(stream).set_tcp_keepalive(&probes)
 }
 
 impl Drop for Listener {
@@ -186,7 +177,7 @@ impl Drop for Listener {
     }
 }
 
-fn bind_unix(url: &Url, options: SocketOptions) -> Result<Listener, ListenError> {
+fn bind_unix(url: &Url) -> Result<Listener, ListenError> {
     let path = url.socket_path();
     let address = path.display().to_string();
     // A process that was killed leaves its socket behind.
@@ -200,7 +191,6 @@ fn bind_unix(url: &Url, options: SocketOptions) -> Result<Listener, ListenError>
     Ok(Listener {
         kind: Kind::Unix(listener, path),
         schemes: Schemes::default(),
-        options,
         address,
     })
 }
@@ -225,7 +215,6 @@ fn bind_tcp(url: &Url, options: SocketOptions) -> Result<Listener, ListenError> 
     Ok(Listener {
         kind: Kind::Tcp(listener),
         schemes: Schemes::default(),
-        options,
         address,
     })
 }
@@ -419,10 +408,7 @@ impl AsyncWrite for Prefixed {
 mod tests {
     use super::*;
 
-    const OPTIONS: SocketOptions = SocketOptions {
-        reuse_port: false,
-        unacknowledged_max: Duration::ZERO,
-    };
+    const OPTIONS: SocketOptions = SocketOptions { reuse_port: false };
 
     fn url(text: &str) -> Url {
         Url::parse(text).expect(text)

@@ -18,7 +18,11 @@ pub type PageResponse<'a> = Pin<Box<dyn Future<Output = Response<Full<Bytes>>> +
 pub trait Pages: Send + Sync {
     /// Whether a path is one of the pages.
     fn has(&self, path: &str) -> bool;
-    /// Handles a request for a page. The caller has checked its Host header.
+    /// Whether a page is only for the role root while authentication is enabled.
+    fn needs_root(&self, _path: &str) -> bool {
+        false
+    }
+    /// Handles a request for a page. The transport has checked its host, origin and user.
     fn answer<'a>(&'a self, request: Request<PageBody>, caller: &'a Caller) -> PageResponse<'a>;
 }
 

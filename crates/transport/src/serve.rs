@@ -11,7 +11,7 @@
 
 use crate::access::AccessRules;
 use crate::admission::{Admission, shared_connections};
-use crate::grpc::{GrpcOptions, Phase, Server, serve_connection};
+use crate::grpc::{GrpcOptions, Phase, Server, Web, serve_connection};
 use crate::http::{Http, Surface};
 use crate::json::JsonCalls;
 use crate::listen::{Connection, Listener, Prefixed};
@@ -33,11 +33,11 @@ const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The traffic that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// gRPC and HTTP/1.1 for clients.
+    /// gRPC and HTTP for clients.
     Client,
-    /// gRPC for clients, if HTTP/1.1 has separate listeners.
+    /// gRPC for clients, if HTTP has separate listeners.
     ClientGrpc,
-    /// HTTP/1.1 for clients, on a separate listener.
+    /// HTTP for clients, on a separate listener.
     ClientHttp,
     /// Health and metrics.
     Metrics,
@@ -137,10 +137,6 @@ impl<B: Backend> Serving<B> {
 
     /// Starts to accept connections on a listener.
     pub fn listen(&self, listener: Listener, role: Role) {
-        let protocols: &[&str] = match role.serves_grpc() {
-            true => &["h2", "http/1.1"],
-            false => &["http/1.1"],
-        };
         let tls = self.tls.clone().filter(|_| listener.schemes.tls);
         let acceptor = Acceptor {
             grpc: self.grpc.clone(),
@@ -148,7 +144,7 @@ impl<B: Backend> Serving<B> {
             role,
             detector: ProtocolDetector {
                 plain: listener.schemes.plain,
-                tls: tls.map(|tls| tls.speaking(protocols)),
+                tls: tls.map(|tls| tls.speaking(&["h2", "http/1.1"])),
             },
             phase: self.phase.subscribe(),
             alive: self.alive.0.clone(),
@@ -255,8 +251,12 @@ impl<B: Backend> Acceptor<B> {
             let caller = Caller::new(remote, name, connection.is_local());
             let secure = matches!(connection, Connection::Secure(_));
             match protocol {
-                Protocol::Http2(prefix) if role.serves_grpc() => {
-                    let web = (secure && role.serves_http()).then_some(http);
+                Protocol::Http2(prefix) if secure || role.serves_grpc() => {
+                    let web = (secure && role.serves_http()).then(|| Web {
+                        http,
+                        surface: role.surface(secure),
+                        has_grpc: role.serves_grpc(),
+                    });
                     let connection = Prefixed { prefix, connection };
                     Box::pin(serve_connection(grpc, web, connection, caller, phase)).await;
                 }

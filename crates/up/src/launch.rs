@@ -6,6 +6,7 @@
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -22,7 +23,8 @@ const TAIL_LINES: usize = 3;
 /// Starts a member that ends with this process. Must be called on a thread that lives as long as
 /// the process, because the kernel treats that thread as the parent.
 pub(crate) fn start(args: &[String], log: &Path) -> io::Result<Child> {
-    let log = File::options().create(true).append(true).open(log)?;
+    let mut options = File::options();
+    let log = options.create(true).append(true).mode(0o600).open(log)?;
     let mut command = Command::new(std::env::current_exe()?);
     // Variables for another server must not apply to this one.
     let names = std::env::vars_os().map(|(name, _)| name);

@@ -2,6 +2,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use super::Level;
@@ -12,9 +13,10 @@ use crate::go::quote;
 /// The value of `--log-outputs` for the journal of systemd.
 const JOURNAL: &str = "systemd/journal";
 
-/// Opens a file to append to.
+/// Opens a file to append to. Only its owner can read a new one: logs name users and keys.
 pub(super) fn append_to(path: &Path) -> io::Result<File> {
-    OpenOptions::new().append(true).create(true).open(path)
+    let mut options = OpenOptions::new();
+    options.append(true).create(true).mode(0o600).open(path)
 }
 
 /// The targets of log lines.
@@ -63,16 +65,19 @@ impl Outputs {
         Ok(Self { outputs: outputs? })
     }
 
-    /// Writes a line to every target, like [`Outputs::write_as`] with [`Level::Info`].
+    /// Writes a line to every target, with [`Level::Info`]. A target that fails loses the line.
     pub fn write(&self, line: &str) {
-        self.write_as(Level::Info, line);
+        let _ = self.write_as(Level::Info, line);
     }
 
-    /// Writes a line to every target. A target that fails loses the line, as there is no place to
-    /// report it; only those for the journal go to standard error then.
-    pub fn write_as(&self, level: Level, line: &str) {
+    /// Writes a line to every target. If the journal fails, its line goes to standard error.
+    ///
+    /// # Errors
+    /// That of the first target that has lost the line.
+    pub fn write_as(&self, level: Level, line: &str) -> io::Result<()> {
+        let mut result = Ok(());
         for output in &self.outputs {
-            let _ = match output {
+            let written = match output {
                 Output::Stderr => io::stderr().lock().write_all(line.as_bytes()),
                 Output::Stdout => io::stdout().lock().write_all(line.as_bytes()),
                 Output::File(file) => { file }.write_all(line.as_bytes()),
@@ -81,7 +86,9 @@ impl Outputs {
                     .send(level, line)
                     .or_else(|_| io::stderr().lock().write_all(line.as_bytes())),
             };
+            result = result.and(written);
         }
+        result
     }
 }
 

@@ -1,10 +1,12 @@
 //! Rotates a log file by its size, with the names and options of etcd.
 //!
 //! A full `etcd.log` becomes `etcd-2026-01-31T23-59-59.000.log`. Old files are compressed and
-//! removed on a thread of their own, so that no line waits for it.
+//! removed on a thread of their own, so that no line waits for it. Users outside the file's group lose
+//! their access to it.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
@@ -104,13 +106,23 @@ pub(super) struct RotatingFile {
 struct Open {
     file: File,
     len_bytes: u64,
+    /// Devices and pipes are not rotated.
+    is_regular: bool,
 }
 
 impl Open {
     fn new(path: &Path) -> io::Result<Open> {
         let file = append_to(path)?;
-        let len_bytes = file.metadata()?.len();
-        Ok(Open { file, len_bytes })
+        let metadata = file.metadata()?;
+        if metadata.is_file() {
+            // A file of another owner keeps its permissions.
+            let _ = file.set_permissions(Permissions::from_mode(metadata.mode() & 0o770));
+        }
+        Ok(Open {
+            file,
+            len_bytes: metadata.len(),
+            is_regular: metadata.is_file(),
+        })
     }
 }
 
@@ -127,9 +139,10 @@ impl RotatingFile {
     pub(super) fn write(&self, line: &[u8]) -> io::Result<()> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         let len = line.len() as u64;
-        if open.len_bytes > 0 && open.len_bytes + len > self.rotation.size_max_bytes {
+        let is_full = open.len_bytes > 0 && open.len_bytes + len > self.rotation.size_max_bytes;
+        if is_full && open.is_regular {
             // If this fails, the line still goes to the file that is open.
-            if let Ok(next) = self.rotate() {
+            if let Ok(next) = self.rotate(&open.file) {
                 *open = next;
             }
         }
@@ -137,11 +150,12 @@ impl RotatingFile {
         open.file.write_all(line)
     }
 
-    fn rotate(&self) -> io::Result<Open> {
+    fn rotate(&self, full: &File) -> io::Result<Open> {
         let now = Timestamp::try_from(SystemTime::now()).unwrap_or(Timestamp::UNIX_EPOCH);
         let now = now.to_zoned_datetime(self.rotation.zone()).datetime();
         fs::rename(&self.names.path, self.names.old(now))?;
         let open = Open::new(&self.names.path)?;
+        copy_permissions(full, &open.file);
         let (names, rotation) = (self.names.clone(), self.rotation);
         // Without the thread, the old files wait for the next rotation.
         let _ = thread::Builder::new()
@@ -225,14 +239,26 @@ impl Names {
     }
 }
 
+/// Keeps a log readable for a group that the operator has let in.
+fn copy_permissions(from: &File, to: &File) {
+    // If this fails, only the owner can read the new file.
+    let _ = from.metadata().and_then(|from| {
+        fchown(to, None, Some(from.gid()))?;
+        to.set_permissions(from.permissions())
+    });
+}
+
 /// Replaces a file by its compressed form.
 fn compress(path: &Path) -> io::Result<()> {
     let mut packed = path.as_os_str().to_owned();
     packed.push(GZIP);
     let mut unfinished = packed.clone();
     unfinished.push(".part");
-    let mut encoder = GzEncoder::new(File::create(&unfinished)?, Compression::default());
-    io::copy(&mut File::open(path)?, &mut encoder)?;
+    let (mut from, to) = (File::open(path)?, append_to(unfinished.as_ref())?);
+    to.set_len(0)?;
+    copy_permissions(&from, &to);
+    let mut encoder = GzEncoder::new(to, Compression::default());
+    io::copy(&mut from, &mut encoder)?;
     encoder.finish()?;
     fs::rename(unfinished, packed)?;
     fs::remove_file(path)

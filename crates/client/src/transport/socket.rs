@@ -117,7 +117,7 @@ async fn tcp(address: &str) -> Result<(Box<dyn Stream>, Peer), String> {
             .parse()
             .map_err(|_| format!("dial tcp: lookup tcp/{port}: unknown port"))?,
     };
-    let stream = tenet_dial::connect_or_tunnel(host, port).await;
+    let stream = tenet_dial::connect_or_tunnel(host, port, None).await;
     let stream = stream.map_err(|error| match error {
         DialError::Lookup { .. } | DialError::Tunnel { .. } => format!("dial tcp: {error}"),
         DialError::Connect { address, error } => {

@@ -109,6 +109,10 @@ fn log_lines(text: &str) -> String {
         line = between(&line, "LocalAddr: '127.0.0.1:", "'", "PORT");
         line = between(&line, " on ", ": no such host", "SERVER");
         line = line.replace(" on SERVER: no such host", ": no such host");
+        // We log no value of an unknown variable, since it may be a secret.
+        if line.contains("unrecognized environment variable") {
+            line = between(&line, "=", "\"", "").replace("=\"", "\"");
+        }
         if let Some((before, _)) = line.split_once(",\"stacktrace\":") {
             line = format!("{before}}}\n");
         }

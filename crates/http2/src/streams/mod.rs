@@ -63,10 +63,10 @@ impl Streams {
         self.open.contains(id)
     }
 
-    /// Opens a stream, whose request may have ended already.
-    pub(crate) fn open(&mut self, id: StreamId, has_ended: bool) {
+    /// Opens a stream, whose request may have ended already, and may have announced its length.
+    pub(crate) fn open(&mut self, id: StreamId, has_ended: bool, body_bytes: Option<u64>) {
         let stream = Stream {
-            request: Request::new(has_ended),
+            request: Request::new(has_ended, body_bytes),
             response: Response::default(),
         };
         self.open.insert(id, stream);

@@ -16,16 +16,19 @@ pub(super) struct Request {
     received: Vec<u8>,
     /// The bytes before this were taken.
     taken: usize,
+    /// The bytes that the request has announced and not sent yet.
+    missing_bytes: Option<u64>,
     window: ReceiveWindow,
     pub(super) has_ended: bool,
     reader: Option<Waker>,
 }
 
 impl Request {
-    pub(super) fn new(has_ended: bool) -> Request {
+    pub(super) fn new(has_ended: bool, missing_bytes: Option<u64>) -> Request {
         Request {
             received: Vec::new(),
             taken: 0,
+            missing_bytes,
             window: ReceiveWindow::new(STREAM_WINDOW_BYTES),
             has_ended,
             reader: None,
@@ -38,6 +41,23 @@ impl Request {
 
     pub(super) fn wake(&mut self) {
         wake(&mut self.reader);
+    }
+
+    /// Counts a DATA frame. Fails with the reason for which the stream is reset.
+    #[inline]
+    fn admit(&mut self, data_bytes: usize, frame_bytes: usize, ends: bool) -> Result<(), Reason> {
+        if self.has_ended {
+            return Err(Reason::StreamClosed);
+        }
+        if !self.window.receive(frame_bytes) {
+            return Err(Reason::FlowControl);
+        }
+        if let Some(missing) = &mut self.missing_bytes {
+            let left = missing.checked_sub(data_bytes as u64);
+            let left = left.filter(|left| *left == 0 || !ends);
+            *missing = left.ok_or(Reason::Protocol)?;
+        }
+        Ok(())
     }
 
     /// Takes at most a frame's worth, in an allocation that holds nothing else.
@@ -78,11 +98,7 @@ impl Streams {
             self.release(frame_bytes);
             return Ok(());
         };
-        if request.has_ended || !request.window.receive(frame_bytes) {
-            let reason = match request.has_ended {
-                true => Reason::StreamClosed,
-                false => Reason::FlowControl,
-            };
+        if let Err(reason) = request.admit(data.len(), frame_bytes, ends) {
             self.reset(id, reason);
             self.release(frame_bytes);
             return Ok(());
@@ -94,6 +110,12 @@ impl Streams {
         self.output.window_update(id, request.release(padding));
         self.release(padding);
         Ok(())
+    }
+
+    /// Whether a stream is open and its client has ended its side.
+    pub(crate) fn has_request_ended(&self, id: StreamId) -> bool {
+        let stream = self.open.get(id);
+        stream.is_some_and(|stream| stream.request.has_ended)
     }
 
     /// The bytes of a request that were received and not taken; `None` if its stream has closed.

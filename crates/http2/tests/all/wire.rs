@@ -25,7 +25,7 @@ pub(crate) const POST: &[u8] = b"\x83\x86\x84";
 
 pub(crate) const OPTIONS: Options = Options {
     streams_max: 100,
-    ping_interval_min: Duration::from_secs(5),
+    ping_interval_min: Some(Duration::from_secs(5)),
 };
 
 pub(crate) fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {

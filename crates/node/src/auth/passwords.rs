@@ -7,10 +7,10 @@
 //! that reconnect all at once, or try the same wrong password again and again, cost one check. A new
 //! password has another stored hash, so old results do not apply to it.
 
-use parking_lot::Mutex;
 use aws_lc_rs::digest::SHA256_OUTPUT_LEN;
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, OnceLock};

@@ -145,13 +145,11 @@ fn collect_state(node: &Node, page: &mut Page, local: MemberId) {
         "The revision of users and roles.",
         auth as f64,
     );
-    let mut rows = page.counters(
+    page.counter(
         "tenet_auth_denied_total",
         "Requests for which the user had no right.",
+        node.denials().iter().map(|(_, count)| count).sum(),
     );
-    for (user, count) in node.denials() {
-        rows.row(&[("user", &user)], count as f64);
-    }
     for alarm in &state.cluster.alarms {
         let id = MemberId(alarm.member_id).to_string();
         let kind = alarm.alarm().as_str_name();

@@ -9,9 +9,11 @@ mod response;
 
 use crate::eager;
 use crate::log_limit::LogLimit;
+use crate::network;
 use crate::transport::Transport;
 use crate::write_timeout::WriteTimeout;
 use http::Request;
+use http::header::ORIGIN;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -21,8 +23,7 @@ use std::convert::Infallible;
 use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
-use tenet_base::limits::{PEER_CONNECTIONS_MAX, PEER_SILENCE_MS, PEER_SNAPSHOTS_RECEIVED_MAX};
+use tenet_base::limits::{PEER_CONNECTIONS_MAX, PEER_SNAPSHOTS_RECEIVED_MAX};
 use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH};
 use tenet_tls::ServerTls;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -107,7 +108,7 @@ impl PeerServer {
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let patience = Duration::from_millis(PEER_SILENCE_MS);
+        let patience = network::silence();
         let service =
             service_fn(|request| async { Ok::<_, Infallible>(self.route(request, remote).await) });
         let served = hyper::server::conn::http1::Builder::new()
@@ -129,6 +130,8 @@ impl PeerServer {
     async fn route(&self, request: Request<Incoming>, remote: &str) -> ServerResponse {
         let path = request.uri().path();
         match path {
+            // With DNS rebinding, a page could post entries. No member sends this header.
+            _ if request.headers().contains_key(ORIGIN) => response::not_for_browsers(),
             "/raft" => self.post(request, remote).await,
             "/raft/snapshot" => self.snapshot(request, remote).await,
             "/raft/probing" => self.probing(),

@@ -97,6 +97,12 @@ pub(crate) fn not_found() -> ServerResponse {
     error(StatusCode::NOT_FOUND, "404 page not found")
 }
 
+/// The error for a request of a web page.
+pub(crate) fn not_for_browsers() -> ServerResponse {
+    let text = "this port is for the members of the cluster, and serves no request with an Origin";
+    error(StatusCode::FORBIDDEN, text)
+}
+
 /// The error for a request with another method than `allowed`; `None` if the method is right.
 pub(crate) fn wrong_method<B>(request: &Request<B>, allowed: &Method) -> Option<ServerResponse> {
     if request.method() == allowed {

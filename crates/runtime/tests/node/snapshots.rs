@@ -1,8 +1,8 @@
 //! Tests of snapshots of a running member, and of members that are restored from one.
 
 use super::{get, options, put, value_of};
-use bytes::Bytes;
 use aws_lc_rs::digest::{SHA256, digest};
+use bytes::Bytes;
 use std::assert_matches;
 use std::path::Path;
 use tenet_base::MemberId;

@@ -73,6 +73,7 @@ impl ServerConfig {
             self.members_text()
         };
         let d = &self.described;
+        let source = self.network.source.map(|address| address.to_string());
         // etcd logs the election timeout as a multiple of the heartbeat interval.
         let election_ms = self.election_timeout_ms / self.heartbeat_ms * self.heartbeat_ms;
         let mut entry = Entry::new(Level::Info, "starting an etcd server")
@@ -108,7 +109,7 @@ impl ServerConfig {
             .with("advertise-client-urls", texts(&self.advertise_client_urls))
             .with("listen-client-urls", texts(&self.listen_client_urls))
             .with("listen-metrics-urls", texts(&self.listen_metrics_urls))
-            .with("local-address", "")
+            .with("local-address", source.unwrap_or_default())
             .with("cors", self.access.origins())
             .with("host-whitelist", self.access.hosts())
             .with("initial-cluster", members)

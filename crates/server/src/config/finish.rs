@@ -1,6 +1,7 @@
 //! Converts valid settings to a [`ServerConfig`]: rejects refused flags, sets defaults that depend
 //! on other values, and adds log entries about unusual values.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tenet_base::limits;
@@ -11,6 +12,7 @@ use tenet_cli::print::size::bytes_si;
 use tenet_cli::settings::{Settings, Source};
 use tenet_cli::value::Value;
 use tenet_node::HashChecks;
+use tenet_peer::Network;
 use tenet_runtime::Retention;
 use tenet_transport::AccessRules;
 
@@ -119,7 +121,6 @@ impl Start<'_> {
         let duration = |flag| settings.duration(flag).to_std();
         let unless_zero = |duration: Duration| (!duration.is_zero()).then_some(duration);
         let wal_dir = settings.text(&member::WAL_DIR);
-        let origins = settings.urls(&security::CORS).texts.iter().cloned();
         let existing =
             settings.text(&clustering::INITIAL_CLUSTER_STATE) == ClusterState::Existing.text();
         ServerConfig {
@@ -193,7 +194,8 @@ impl Start<'_> {
             peer_tls: TlsFlags::of_peers(settings),
             client_tls: TlsFlags::of_clients(settings),
             auth: auth_settings(settings),
-            access: AccessRules::new(settings.list(&security::HOST_WHITELIST).to_vec(), origins),
+            access: access(settings),
+            network: network(settings),
             json: settings.bool(&member::ENABLE_GRPC_GATEWAY),
             console: match settings.text(&security::CONSOLE) {
                 "all" => Console::All,
@@ -408,4 +410,26 @@ fn retention(settings: &Settings) -> Option<Retention> {
         "periodic" => Retention::PeriodMs((kept as u64).div_ceil(1_000_000)),
         _ => Retention::Revisions(kept),
     })
+}
+
+/// The hosts and origins that HTTP requests may have.
+fn access(settings: &Settings) -> AccessRules {
+    let hosts = settings.list(&security::HOST_WHITELIST).to_vec();
+    let origins = settings.urls(&security::CORS).texts.clone();
+    let own = &settings.urls(&clustering::ADVERTISE_CLIENT_URLS).urls;
+    AccessRules::new(hosts, origins).known_as(own.iter().map(|url| url.host.as_str()))
+}
+
+/// The settings of connections between members.
+fn network(settings: &Settings) -> Network {
+    let timeouts = [&member::RAFT_READ_TIMEOUT, &member::RAFT_WRITE_TIMEOUT];
+    let [read, write] = timeouts.map(|flag| settings.duration(flag).to_std());
+    let binds = gates::enabled(settings.list(&member::FEATURE_GATES), "SetMemberLocalAddr");
+    let urls = &settings.urls(&clustering::INITIAL_ADVERTISE_PEER_URLS).urls;
+    let address = |url: &Url| url.host_port().ok()?.0.parse::<IpAddr>().ok();
+    let mut addresses = urls.iter().filter(|_| binds).filter_map(address);
+    Network {
+        silence: read.max(write),
+        source: addresses.find(|address| !address.is_loopback() && !address.is_unspecified()),
+    }
 }

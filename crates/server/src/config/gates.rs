@@ -1,80 +1,48 @@
 //! The feature gates of etcd, with its names and defaults.
 //!
-//! A gate that controls a feature of etcd that Tenet does not have is refused, unless it has its
-//! default value.
+//! Every gate is accepted with both values. Some have no meaning here.
 
 use std::collections::BTreeMap;
 
 use tenet_cli::go::number;
 use tenet_cli::value::Value;
 
-/// A feature gate.
+/// A feature gate. Those in beta are enabled by default.
 struct Gate {
     name: &'static str,
-    default: bool,
     beta: bool,
-    /// Whether both values are accepted.
-    free: bool,
 }
 
 const fn alpha(name: &'static str) -> Gate {
-    Gate {
-        name,
-        default: false,
-        beta: false,
-        free: false,
-    }
+    Gate { name, beta: false }
+}
+
+const fn beta(name: &'static str) -> Gate {
+    Gate { name, beta: true }
 }
 
 const ALL_ALPHA: &str = "AllAlpha";
 const ALL_BETA: &str = "AllBeta";
 
 static GATES: &[Gate] = &[
-    Gate {
-        free: true,
-        ..alpha(ALL_ALPHA)
-    },
-    Gate {
-        beta: true,
-        free: true,
-        ..alpha(ALL_BETA)
-    },
+    alpha(ALL_ALPHA),
+    beta(ALL_BETA),
     // Enabled by default here: see `unless_off`.
-    Gate {
-        free: true,
-        ..alpha("CompactHashCheck")
-    },
+    alpha("CompactHashCheck"),
     // Renewals of leases are always fast.
-    Gate {
-        default: true,
-        beta: true,
-        free: true,
-        ..alpha("FastLeaseKeepAlive")
-    },
-    Gate {
-        free: true,
-        ..alpha("InitialCorruptCheck")
-    },
+    beta("FastLeaseKeepAlive"),
+    alpha("InitialCorruptCheck"),
     // Enabled by default here: see `unless_off`.
-    Gate {
-        free: true,
-        ..alpha("LeaseCheckpoint")
-    },
+    alpha("LeaseCheckpoint"),
     // Checkpoints are always persisted, as in etcd clusters of version 3.6 and later.
-    Gate {
-        free: true,
-        ..alpha("LeaseCheckpointPersist")
-    },
+    alpha("LeaseCheckpointPersist"),
+    // Expired leases are revoked however many writes of clients wait.
     alpha("PriorityRequest"),
     alpha("SetMemberLocalAddr"),
+    // A defragmentation stops no request, so clients need not leave the member.
     alpha("StopGRPCServiceOnDefrag"),
     // An implementation detail of transactions in etcd.
-    Gate {
-        default: true,
-        beta: true,
-        free: true,
-        ..alpha("TxnModeWriteWithSharedBuffer")
-    },
+    beta("TxnModeWriteWithSharedBuffer"),
 ];
 
 /// Adds a text to the value of `--feature-gates`. The result has all gates set so far, sorted,
@@ -124,7 +92,8 @@ fn parse_set(pairs: &[String]) -> BTreeMap<&'static str, bool> {
 
 /// Whether a gate is enabled by the value of `--feature-gates` or by default.
 fn is_on(set: &BTreeMap<&str, bool>, gate: &Gate) -> bool {
-    set.get(gate.name).copied().unwrap_or(gate.default)
+    let default = gate.beta && gate.name != ALL_BETA;
+    set.get(gate.name).copied().unwrap_or(default)
 }
 
 /// Whether the gate `name` is enabled.
@@ -160,19 +129,14 @@ pub(crate) fn features(pairs: &[String]) -> Vec<Feature> {
     features
 }
 
+/// Whether the value of `--feature-gates` sets the gate `name`.
+pub(crate) fn is_set(pairs: &[String], name: &str) -> bool {
+    parse_set(pairs).contains_key(name)
+}
+
 /// Whether a gate is enabled that is on by default here, unlike in etcd.
 pub(crate) fn unless_off(pairs: &[String], name: &str) -> bool {
     parse_set(pairs).get(name) != Some(&false)
-}
-
-/// The first gate that is refused, with its value.
-pub(crate) fn first_refused(pairs: &[String]) -> Option<String> {
-    let set = parse_set(pairs);
-    let refused = |gate: &&Gate| !gate.free && is_on(&set, gate) != gate.default;
-    GATES
-        .iter()
-        .find(refused)
-        .map(|gate| format!("{}={}", gate.name, !gate.default))
 }
 
 #[cfg(test)]
@@ -213,33 +177,17 @@ mod tests {
                 "TxnModeWriteWithSharedBuffer=false"
             ]
         );
-        assert_eq!(first_refused(&pairs), None);
         let pairs = give(&["AllAlpha=true"]).expect("valid");
-        assert_eq!(
-            first_refused(&pairs).as_deref(),
-            Some("PriorityRequest=true")
-        );
         assert!(enabled(&pairs, "LeaseCheckpoint"));
-    }
-
-    #[test]
-    fn defaults_and_free_gates_are_not_refused() {
-        let indifferent =
-            "TxnModeWriteWithSharedBuffer=false,FastLeaseKeepAlive=true,InitialCorruptCheck=false";
-        assert_eq!(first_refused(&give(&[indifferent]).expect("valid")), None);
-        let off = give(&["PriorityRequest=true"]).expect("valid");
-        assert_eq!(first_refused(&off).as_deref(), Some("PriorityRequest=true"));
     }
 
     #[test]
     fn gates_of_leases_are_accepted_and_checkpoints_are_on_by_default() {
         let lease = "FastLeaseKeepAlive=false,LeaseCheckpoint=true,LeaseCheckpointPersist=true";
         let pairs = give(&[lease]).expect("valid");
-        assert_eq!(first_refused(&pairs), None);
         assert!(!enabled(&pairs, "FastLeaseKeepAlive"));
         assert!(unless_off(&pairs, "LeaseCheckpoint") && unless_off(&[], "LeaseCheckpoint"));
         let off = give(&["LeaseCheckpoint=false"]).expect("valid");
-        assert_eq!(first_refused(&off), None);
         assert!(!unless_off(&off, "LeaseCheckpoint"));
     }
 

@@ -12,9 +12,9 @@ use tenet_cli::value::{Urls, Value};
 use super::flags::{self, clustering, member};
 use super::stop::invalid;
 use super::validate::{self, Invalid, NO_ADVERTISED_URLS};
-use super::{LogSettings, Notices, ServerConfig, Stop, from_file, host, meta};
+use super::{LogSettings, Notices, ServerConfig, Stop, former, from_file, host, meta, secrets};
 
-const PREFIX: &str = "ETCD";
+pub(super) const PREFIX: &str = "ETCD";
 
 /// The inputs of the configuration.
 #[derive(Clone, Debug)]
@@ -125,7 +125,9 @@ impl<'a> Start<'a> {
             &self.invocation.args,
         ]
         .concat();
-        self.late(Entry::new(Level::Info, "Running: ").with("args", args));
+        self.late(
+            Entry::new(Level::Info, "Running: ").with("args", secrets::without_secrets(args)),
+        );
     }
 
     pub(super) fn stop(&mut self, code: i32) -> Box<Stop> {
@@ -151,6 +153,7 @@ impl<'a> Start<'a> {
     /// Completes the settings from the command line with the environment, and checks them.
     fn take_flags(&mut self, settings: &mut Settings) -> Result<(), Box<Stop>> {
         self.apply_environment(settings)?;
+        self.notices.late.extend(former::adopt(settings));
         self.raise_raft_timeouts(settings);
         let listens = settings.is_given(&member::LISTEN_CLIENT_URLS);
         if listens && !settings.is_given(&clustering::ADVERTISE_CLIENT_URLS) {
@@ -220,12 +223,12 @@ impl<'a> Start<'a> {
             self.early(match finding {
                 Finding::Used((key, value)) => {
                     Entry::new(Level::Info, "recognized and used environment variable")
-                        .with("variable-name", key)
-                        .with("variable-value", value)
+                        .with("variable-name", key.as_str())
+                        .with("variable-value", secrets::shown_value(&key, value))
                 }
-                Finding::Unknown((key, value)) => {
+                Finding::Unknown(key) => {
                     Entry::new(Level::Warn, "unrecognized environment variable")
-                        .with("environment-variable", format!("{key}={value}"))
+                        .with("environment-variable", key)
                 }
                 Finding::Conflict(key) => {
                     // etcd's message also has the second closing parenthesis.
@@ -258,7 +261,10 @@ impl<'a> Start<'a> {
 
     /// Loads all settings from the configuration file.
     fn take_file(&mut self, path: &str) -> Result<Settings, Box<Stop>> {
-        let from_file::Read { settings, unknown } = match from_file::read(path) {
+        let from_file::Read {
+            mut settings,
+            unknown,
+        } = match from_file::read(path) {
             Ok(read) => read,
             Err(from_file::Failure::Stop(stop)) => return Err(stop),
             Err(from_file::Failure::Invalid(error)) => {
@@ -266,6 +272,7 @@ impl<'a> Start<'a> {
                 return Err(self.stop_invalid(&error));
             }
         };
+        self.notices.late.extend(former::adopt(&mut settings));
         let checked = validate::check(&settings, &mut self.notices.late);
         if checked.is_ok() {
             let text = "loaded server configuration, other configuration command line flags and \

@@ -24,11 +24,13 @@ mod describe;
 mod discovery;
 mod finish;
 pub mod flags;
+mod former;
 mod from_file;
 mod gates;
 mod host;
 mod load;
 mod meta;
+mod secrets;
 mod stop;
 mod tls;
 mod validate;
@@ -41,6 +43,7 @@ pub use discovery::{DiscoveryService, SrvDomain};
 pub use host::default_host;
 pub use load::{Invocation, load};
 pub use meta::{compatibility_markdown, help, usage, version_text};
+pub(crate) use secrets::without_secrets;
 pub use stop::Stop;
 pub use tls::TlsFlags;
 pub(crate) use tls::{check_versions, tls_version};
@@ -151,6 +154,8 @@ pub struct ServerConfig {
     pub auth: AuthSettings,
     /// The allowed Host headers and origins of HTTP requests.
     pub access: AccessRules,
+    /// The settings of connections between members.
+    pub network: tenet_peer::Network,
     /// Who may open the pages for browsers.
     pub console: Console,
     /// Whether the API is served as JSON (`--enable-grpc-gateway`).

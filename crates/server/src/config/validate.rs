@@ -332,11 +332,6 @@ pub(super) fn check_refused(settings: &Settings) -> Result<(), String> {
     if let Some((flag, reason)) = settings.first_refused() {
         return Err(format!("--{} is refused: {reason}", flag.name));
     }
-    if let Some(gate) = gates::first_refused(settings.list(&member::FEATURE_GATES)) {
-        return Err(format!(
-            "--feature-gates with {gate} is refused: Tenet does not have this feature yet"
-        ));
-    }
     Ok(())
 }
 

@@ -103,10 +103,7 @@ async fn serve(settings: &Settings, options: &ProxyOptions) -> Result<Received, 
 }
 
 fn listen(url: &str) -> Result<Listener, String> {
-    let options = SocketOptions {
-        reuse_port: false,
-        unacknowledged_max: Duration::ZERO,
-    };
+    let options = SocketOptions { reuse_port: false };
     let url = Url::parse(url).map_err(|error| error.to_string())?;
     Listener::bind(&url, options).map_err(|error| error.to_string())
 }
@@ -180,7 +177,7 @@ fn serve_options(
             keepalive_timeout: or_never(duration(&flags::GRPC_KEEPALIVE_TIMEOUT)),
         },
         connections_max: connections_max()?,
-        access: AccessRules::new(["*".to_owned()], ["*".to_owned()]),
+        access: AccessRules::default().known_as([settings.text(&flags::ADVERTISE_CLIENT_URL)]),
         tls,
         collectors: Collectors::default(),
         pages: Some(Arc::new(pages)),

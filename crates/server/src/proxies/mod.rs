@@ -71,20 +71,21 @@ pub(crate) fn main(command: &Command, args: &[String], called_as: &str) -> ExitC
         "Usage:\n  {line} [flags]\n\nFlags:\n{}",
         help::columns(command.flags)
     );
-    let started = args.first().is_some_and(|first| first == "start");
     let mut settings = Settings::new(command.flags);
-    let parsed = posix_flags::parse(&mut settings, args.get(1..).unwrap_or_default());
+    let parsed = posix_flags::parse(&mut settings, args).map(|rest| rest.args);
     let error = match parsed {
-        Ok(_) if started => match check(&settings).and_then(|()| (command.run)(&settings)) {
-            Ok(()) => return ExitCode::SUCCESS,
-            Err(Failure::Stderr(error)) => format!("{error}\n"),
-            Err(Failure::Stdout(error)) => {
-                let _ = writeln!(std::io::stdout(), "{error}");
-                return ExitCode::FAILURE;
+        Ok(words) if words.first().is_some_and(|first| first == "start") => {
+            match check(&settings).and_then(|()| (command.run)(&settings)) {
+                Ok(()) => return ExitCode::SUCCESS,
+                Err(Failure::Stderr(error)) => format!("{error}\n"),
+                Err(Failure::Stdout(error)) => {
+                    let _ = writeln!(std::io::stdout(), "{error}");
+                    return ExitCode::FAILURE;
+                }
             }
-        },
-        Err(ParseError::Bad(error)) if started => format!("Error: {error}\n{usage}\n"),
-        Ok(_) | Err(_) => {
+        }
+        Err(ParseError::Bad(error)) => format!("Error: {error}\n{usage}\n"),
+        Ok(_) | Err(ParseError::Help) => {
             let _ = write!(std::io::stdout(), "{}\n\n{usage}", command.about);
             return ExitCode::SUCCESS;
         }

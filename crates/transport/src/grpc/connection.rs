@@ -12,9 +12,8 @@ use super::head::{Head, Rejection};
 use super::inbound::uncompressed_message;
 use super::turns::{Turn, Turns};
 use super::waker::LocalWaker;
-use super::web::{self, WebHead};
-use super::{dispatch, outbound};
-use crate::http::Http;
+use super::web::{self, Web, WebHead};
+use super::{dispatch, outbound, reflection};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -107,14 +106,14 @@ pub(super) struct Link<B> {
     /// Bytes of incomplete requests.
     pub partial: Arc<Budget>,
     /// Serves requests that are not gRPC, if the connection may have them.
-    web: Option<Arc<Http<B>>>,
+    web: Option<Web<B>>,
 }
 
 /// Serves a connection until it ends, the client violates a limit or the server stops. Requests
 /// that are not gRPC go to `web`.
 pub(crate) async fn serve_connection<B: Backend, S>(
     server: Arc<Server<B>>,
-    web: Option<Arc<Http<B>>>,
+    web: Option<Web<B>>,
     socket: S,
     caller: Caller,
     phase: watch::Receiver<Phase>,
@@ -127,7 +126,7 @@ pub(crate) async fn serve_connection<B: Backend, S>(
 /// Like [`serve_connection`], but runs each call with `serve`.
 pub(super) async fn run<B: Backend, S, C>(
     server: Arc<Server<B>>,
-    web: Option<Arc<Http<B>>>,
+    web: Option<Web<B>>,
     socket: S,
     caller: Caller,
     mut phase: watch::Receiver<Phase>,
@@ -180,6 +179,7 @@ enum Request {
     Call(Head),
     Rejected(Box<Rejection>),
     Web(Result<Box<WebHead>, Reason>),
+    Reflection,
 }
 
 impl Request {
@@ -190,11 +190,15 @@ impl Request {
 
 impl<B> Link<B> {
     fn read(&self, head: RequestHead<'_>) -> Request {
-        if self.web.is_some() && !web::is_grpc(head) {
+        if self.web.as_ref().is_some_and(|web| web.takes(head)) {
             return Request::Web(WebHead::read(head, &self.partial).map(Box::new));
         }
         let line = (head.method(), head.path());
-        Head::read(line, head.fields(), &self.caller).map_or_else(Request::Rejected, Request::Call)
+        match Head::read(line, head.fields(), &self.caller) {
+            Ok(head) => Request::Call(head),
+            Err(rejection) if reflection::takes(head, &rejection) => Request::Reflection,
+            Err(rejection) => Request::Rejected(rejection),
+        }
     }
 }
 
@@ -225,7 +229,8 @@ where
         let options = &link.server.options;
         let of_http2 = tenet_http2::Options {
             streams_max: options.streams_max.min(limits::STREAMS_PER_CONNECTION_MAX),
-            ping_interval_min: options.ping_interval_min,
+            // etcd has no policy where HTTP shares the port, and jetcd pings while it is idle.
+            ping_interval_min: link.web.is_none().then_some(options.ping_interval_min),
         };
         let local = Arc::new(LocalWaker::default());
         let waker = Waker::from(local.clone());
@@ -361,6 +366,13 @@ where
                     self.turn_calls += usize::from(self.calls.start(call));
                 }
                 Request::Rejected(rejection) => outbound::reject(responder, &rejection),
+                Request::Reflection => {
+                    tokio::spawn(reflection::serve(
+                        body,
+                        responder,
+                        self.link.partial.clone(),
+                    ));
+                }
                 Request::Web(Err(reason)) => responder.reset(reason),
                 Request::Web(Ok(head)) => {
                     if let Some(web) = self.link.web.clone() {

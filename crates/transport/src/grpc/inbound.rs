@@ -156,10 +156,10 @@ impl Prefix {
     }
 }
 
-/// Decompresses a message. Stops one byte after the maximum size.
+/// Decompresses a message, which may have several members. Stops one byte after the maximum size.
 fn gunzip(message: &[u8], message_bytes_max: usize) -> Result<Bytes, Status> {
     let mut out = Vec::new();
-    let mut reader = flate2::read::GzDecoder::new(message).take(message_bytes_max as u64 + 1);
+    let mut reader = flate2::read::MultiGzDecoder::new(message).take(message_bytes_max as u64 + 1);
     if let Err(error) = reader.read_to_end(&mut out) {
         let reason = match error.kind() {
             std::io::ErrorKind::UnexpectedEof => "unexpected EOF".into(),

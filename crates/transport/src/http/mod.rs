@@ -2,7 +2,9 @@
 //! browsers.
 
 mod body;
+mod guard;
 mod health;
+mod redirect;
 
 use crate::access::AccessRules;
 use crate::grpc::Phase;
@@ -14,8 +16,7 @@ use bytes::Bytes;
 use health::HealthMetrics;
 pub use health::health_response;
 use http::header::{
-    ACCEPT_ENCODING, ALLOW, CONTENT_ENCODING, CONTENT_TYPE, HOST, HeaderName, ORIGIN,
-    X_CONTENT_TYPE_OPTIONS,
+    ACCEPT_ENCODING, ALLOW, CONTENT_ENCODING, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::Full;
@@ -160,71 +161,53 @@ impl<B: Backend> Http<B> {
         D::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         let path = request.uri().path();
-        if peer.surface == Surface::Metrics {
-            let whole = self.route(&request.map(drop), peer.surface).await;
-            return whole.map(HttpBody::Whole);
+        let is_metrics = peer.surface == Surface::Metrics;
+        let pages = self.pages.as_deref();
+        let pages = pages.filter(|pages| !is_metrics && pages.has(path));
+        if let Some(rejection) = self.reject(&request, peer, pages.is_some()) {
+            return without_reading(request, rejection).await;
         }
-        if let Some(pages) = self.pages.as_ref().filter(|pages| pages.has(path)) {
+        let redirect = redirect::to_clean_path(request.uri());
+        if let (Some(pages), None) = (pages, &redirect) {
             // No CORS headers: pages of other origins must not read these responses.
-            let whole = match self.reject_host(&request) {
-                Some(rejection) => rejection,
-                None => pages.answer(request.map(pages::boxed), peer.caller).await,
-            };
-            return whole.map(HttpBody::Whole);
+            return self.page(pages, request, peer.caller).await;
         }
-        let json = self.json.as_ref().filter(|_| is_call(path));
-        if let Some(rejection) = self.reject(&request, peer, json.is_some()) {
-            return rejection.map(HttpBody::Whole);
-        }
-        let origin = self.allowed_origin(request.headers());
-        let mut answer = match json {
-            Some(json) if request.method() != Method::OPTIONS => json.answer(request, peer).await,
-            _ => {
-                let whole = self.answer_head(request, peer.surface).await;
-                whole.map(HttpBody::Whole)
-            }
+        let cors = (!is_metrics).then(|| self.cors(request.headers()));
+        let json = self.json.as_ref().filter(|_| !is_metrics && is_call(path));
+        let mut answer = if request.method() == Method::OPTIONS && !is_metrics {
+            without_reading(request, plain(StatusCode::OK, "")).await
+        } else if let Some(redirect) = redirect {
+            without_reading(request, redirect).await
+        } else if let Some(json) = json {
+            json.answer(request, peer).await
+        } else {
+            let (head, body) = request.into_parts();
+            let request = Request::from_parts(head, ());
+            let whole = self.route(&request, peer.surface).await;
+            without_reading(request.map(|()| body), whole).await
         };
-        if let Some(origin) = origin {
-            add_cors(origin, answer.headers_mut());
-        }
+        answer.headers_mut().extend(cors.unwrap_or_default());
         answer
     }
 
-    /// Handles a request whose body nobody reads.
-    async fn answer_head<D>(&self, request: Request<D>, surface: Surface) -> WholeResponse
-    where
-        D: http_body::Body<Data = Bytes>,
-    {
-        let (head, body) = request.into_parts();
-        let answer = match head.method {
-            Method::OPTIONS => plain(StatusCode::OK, ""),
-            _ => self.route(&Request::from_parts(head, ()), surface).await,
-        };
-        discard(body).await;
-        answer
-    }
-
-    /// Rejects a request by its Host header or the client's certificate.
-    fn reject<D>(
+    async fn page<D>(
         &self,
-        request: &Request<D>,
-        peer: Peer<'_>,
-        is_json: bool,
-    ) -> Option<WholeResponse> {
-        if peer.surface == Surface::Client {
-            return self.reject_host(request);
+        pages: &dyn Pages,
+        request: Request<D>,
+        caller: &Arc<Caller>,
+    ) -> HttpResponse
+    where
+        D: http_body::Body<Data = Bytes> + Send + 'static,
+        D::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
+    {
+        if pages.needs_root(request.uri().path())
+            && let Some(rejection) = self.reject_user(request.headers(), caller).await
+        {
+            return without_reading(request, rejection).await;
         }
-        // etcd does this, so that nobody relies on a name that is ignored.
-        let ignores_name = is_json
-            && peer
-                .caller
-                .common_name
-                .as_ref()
-                .is_some_and(|name| !name.is_empty())
-            && self.front.backend().trusts_certificates();
-        let text = "CommonName of client sending a request against gateway will be ignored and not \
-                    used as expected\n";
-        ignores_name.then(|| error(StatusCode::BAD_REQUEST, text))
+        let visitor = guard::visitor(caller, request.headers());
+        let whole = pages.answer(request.map(pages::boxed), &visitor).await;
+        whole.map(HttpBody::Whole)
     }
 
     async fn route(&self, request: &Request<()>, surface: Surface) -> WholeResponse {
@@ -281,57 +264,15 @@ impl<B: Backend> Http<B> {
             }
         }
     }
-
-    /// Rejects a request whose Host header is not allowed, to prevent DNS rebinding attacks.
-    fn reject_host<D>(&self, request: &Request<D>) -> Option<WholeResponse> {
-        let header = request
-            .headers()
-            .get(HOST)
-            .and_then(|host| host.to_str().ok());
-        let authority = request
-            .uri()
-            .authority()
-            .map(|authority| authority.as_str());
-        let name = authority.or(header).unwrap_or_default();
-        if self.access.allows_host(name) {
-            return None;
-        }
-        tracing::warn!(
-            host = name,
-            "rejecting HTTP request to prevent DNS rebinding attacks"
-        );
-        let body = format!(
-            "The host {name:?} is not allowed.\n\n\
-             The server checks host names to prevent DNS rebinding attacks (see CVE-2018-5702).\n\
-             To allow this name, add it to --host-whitelist.\n"
-        );
-        Some(error(StatusCode::MISDIRECTED_REQUEST, &body))
-    }
-
-    /// The origin for the CORS headers of a response, if it gets them.
-    fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
-        let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
-        match self.access.allowed_origin(origin.unwrap_or_default())? {
-            "*" => Some(HeaderValue::from_static("*")),
-            origin => HeaderValue::from_str(origin).ok(),
-        }
-    }
 }
 
-fn add_cors(origin: HeaderValue, answer: &mut HeaderMap) {
-    for (name, value) in [
-        (
-            "access-control-allow-methods",
-            HeaderValue::from_static("POST, GET, OPTIONS, PUT, DELETE"),
-        ),
-        (
-            "access-control-allow-headers",
-            HeaderValue::from_static("accept, content-type, authorization"),
-        ),
-        ("access-control-allow-origin", origin),
-    ] {
-        answer.insert(HeaderName::from_static(name), value);
-    }
+/// Responds to a request whose body nobody reads.
+async fn without_reading<D>(request: Request<D>, answer: WholeResponse) -> HttpResponse
+where
+    D: http_body::Body<Data = Bytes>,
+{
+    discard(request.into_body()).await;
+    answer.map(HttpBody::Whole)
 }
 
 /// Returns the response, or an error if the method of the request is not GET.

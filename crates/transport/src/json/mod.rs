@@ -8,6 +8,7 @@
 
 mod head;
 mod input;
+mod lines;
 mod output;
 mod running;
 mod status;
@@ -31,6 +32,7 @@ use tenet_api::json::{JsonMethod, decode};
 use tenet_api::{Backend, Caller, Front, Kind, Status};
 use tenet_base::limits;
 use tenet_proto::Code;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 pub(crate) use running::{BrokenOff, CallBody};
@@ -60,6 +62,8 @@ pub(crate) struct JsonCalls<B> {
     front: Front<B>,
     /// Maximum size of a message, as for gRPC.
     message_bytes_max: usize,
+    /// The bytes of long messages that streams may still hold.
+    lines_budget: Arc<Semaphore>,
 }
 
 impl<B: Backend> JsonCalls<B> {
@@ -67,6 +71,7 @@ impl<B: Backend> JsonCalls<B> {
         JsonCalls {
             front,
             message_bytes_max,
+            lines_budget: Arc::new(Semaphore::new(limits::JSON_LINES_BYTES_MAX)),
         }
     }
 
@@ -81,7 +86,7 @@ impl<B: Backend> JsonCalls<B> {
         }
         let (parts, body) = request.into_parts();
         match self.open(parts, body, peer.caller).await {
-            Ok(running) => running.respond().await,
+            Ok(running) => running.respond(&self.lines_budget).await,
             Err(status) => status::response(&status),
         }
     }

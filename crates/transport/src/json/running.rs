@@ -1,5 +1,6 @@
 //! A call with JSON while it runs, and its response.
 
+use super::lines::Lines;
 use super::output::Unsent;
 use super::status::{self, JSON};
 use crate::http::{HttpBody, HttpResponse, with_type};
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tenet_api::Status;
 use tenet_proto::Code;
+use tokio::sync::Semaphore;
 
 /// The header with the content type of the translated response.
 const TRANSLATED_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-content-type");
@@ -59,31 +61,28 @@ impl Running {
     }
 
     /// Runs the call until its response is known, or has begun.
-    pub(super) async fn respond(mut self) -> HttpResponse {
-        let mut first = poll_fn(|cx| self.poll(cx)).await;
-        let Some(end) = &first.status else {
+    pub(super) async fn respond(mut self, lines_budget: &Arc<Semaphore>) -> HttpResponse {
+        let first = poll_fn(|cx| self.poll(cx)).await;
+        let has_lines = self.is_stream && !first.json.is_empty();
+        let Some(end) = first.status.as_ref().filter(|_| !has_lines) else {
+            let lines = self.is_stream.then(|| Lines::new(Arc::clone(lines_budget)));
             let body = CallBody {
-                first: Some(first.json.into()),
+                first: Some(first),
+                lines,
                 running: self,
             };
             return translated(HttpBody::Call(Box::new(body)));
         };
-        if end.code == Code::Ok {
-            return match first.json.is_empty() {
-                // A stream without messages has no content type.
-                true => Response::new(HttpBody::whole(Bytes::new())),
-                false => translated(HttpBody::whole(first.json)),
-            };
+        match (end.code, self.is_stream) {
+            // A stream without messages has no content type.
+            (Code::Ok, true) => Response::new(HttpBody::whole(Bytes::new())),
+            (Code::Ok, false) => translated(HttpBody::whole(first.json)),
+            (code, true) => {
+                let line = status::last_line(end);
+                with_type(status::http_status(code), JSON, line).map(HttpBody::Whole)
+            }
+            (_, false) => status::response(end),
         }
-        if !self.is_stream {
-            return status::response(end);
-        }
-        let has_messages = !first.json.is_empty();
-        first.json.extend(status::last_line(end));
-        if has_messages {
-            return translated(HttpBody::whole(first.json));
-        }
-        with_type(status::http_status(end.code), JSON, first.json).map(HttpBody::Whole)
     }
 }
 
@@ -102,7 +101,9 @@ fn translated(body: HttpBody) -> HttpResponse {
 
 /// The body of a response whose call is still running.
 pub(crate) struct CallBody {
-    first: Option<Bytes>,
+    first: Option<Sent>,
+    /// The messages of a stream. The only one of another call is sent while it is made.
+    lines: Option<Lines>,
     running: Running,
 }
 
@@ -120,25 +121,30 @@ impl Body for CallBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BrokenOff>>> {
-        if let Some(first) = self.first.take() {
-            return Poll::Ready(Some(Ok(Frame::data(first))));
-        }
-        if self.running.has_ended {
-            return Poll::Ready(None);
-        }
-        let mut sent = ready!(self.running.poll(cx));
-        match sent.status {
-            Some(status) if status.code != Code::Ok => {
-                if !self.running.is_stream {
-                    return Poll::Ready(Some(Err(BrokenOff(status))));
-                }
-                sent.json.extend(status::last_line(&status));
+        let CallBody {
+            first,
+            lines,
+            running,
+        } = &mut *self;
+        loop {
+            if let Some(line) = lines.as_mut().and_then(|all| all.next(running.has_ended)) {
+                return Poll::Ready(Some(Ok(Frame::data(line))));
             }
-            _ => {}
+            let sent = match first.take() {
+                Some(sent) => sent,
+                None if running.has_ended => return Poll::Ready(None),
+                None => ready!(running.poll(cx)),
+            };
+            let failure = sent.status.filter(|status| status.code != Code::Ok);
+            match (lines.as_mut(), failure) {
+                (Some(lines), failure) => {
+                    lines.push(&sent.json);
+                    lines.push(&failure.as_ref().map(status::last_line).unwrap_or_default());
+                }
+                (None, Some(status)) => return Poll::Ready(Some(Err(BrokenOff(status)))),
+                (None, None) if sent.json.is_empty() => {}
+                (None, None) => return Poll::Ready(Some(Ok(Frame::data(sent.json.into())))),
+            }
         }
-        Poll::Ready(match sent.json.is_empty() {
-            true => None,
-            false => Some(Ok(Frame::data(sent.json.into()))),
-        })
     }
 }

@@ -68,10 +68,7 @@ impl Server {
     /// Opens another listener.
     fn listen(&self, role: Role) -> String {
         let url = Url::parse("http://127.0.0.1:0").expect("a URL");
-        let options = SocketOptions {
-            reuse_port: false,
-            unacknowledged_max: Duration::ZERO,
-        };
+        let options = SocketOptions { reuse_port: false };
         let listener = Listener::bind(&url, options).expect("a free port");
         let address = listener.address.clone();
         self.serving.listen(listener, role);

@@ -4,8 +4,8 @@
 //! (RFC 7519).
 
 use super::key::Key;
-use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
 use aws_lc_rs::error::Unspecified;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
 use serde_json::{Map, Value, json};
 
 /// What a token says about its bearer.

@@ -88,10 +88,7 @@ fn pair(
     Ok(Key::Pair { signer, verifier })
 }
 
-fn read_private(
-    algorithm: PairAlgorithm,
-    file: &KeyFile,
-) -> Result<Signer, String> {
+fn read_private(algorithm: PairAlgorithm, file: &KeyFile) -> Result<Signer, String> {
     let block = pem::first_block(&file.read()?).map_err(|reason| file.error(&reason))?;
     let Some(key) = pem::private_key(&block) else {
         let label = &block.label;

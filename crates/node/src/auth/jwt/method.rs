@@ -1,9 +1,9 @@
 //! The signature methods of RFC 7518 and RFC 8037, and the keys that they need.
 
+use aws_lc_rs::hmac;
 use aws_lc_rs::signature::{
     self as s, EcdsaSigningAlgorithm, EcdsaVerificationAlgorithm, RsaEncoding, RsaParameters,
 };
-use aws_lc_rs::hmac;
 use std::fmt;
 
 /// A signature method.

@@ -17,11 +17,11 @@ mod settings;
 
 use crate::task::own_task;
 use arc_swap::ArcSwap;
+use aws_lc_rs::digest::{SHA256, digest};
 use claims::Claims;
 use key::Key;
 use parking_lot::Mutex;
 use remembered::Remembered;
-use aws_lc_rs::digest::{SHA256, digest};
 use settings::Settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;

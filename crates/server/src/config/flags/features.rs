@@ -20,7 +20,7 @@ pub static COMPACT_HASH_CHECK_TIME: Flag = Flag::new(
 )
 .in_file();
 
-static COMPACTION_BATCH_LIMIT: Flag = Flag::new(
+pub(super) static COMPACTION_BATCH_LIMIT: Flag = Flag::new(
     "compaction-batch-limit",
     Kind::Int,
     "0",
@@ -28,7 +28,7 @@ static COMPACTION_BATCH_LIMIT: Flag = Flag::new(
 )
 .in_file()
 .no_effect("compaction sets its own pace");
-static COMPACTION_SLEEP_INTERVAL: Flag = Flag::new(
+pub(super) static COMPACTION_SLEEP_INTERVAL: Flag = Flag::new(
     "compaction-sleep-interval",
     Kind::Duration,
     "0s",
@@ -71,7 +71,7 @@ pub static MAX_LEARNERS: Flag = Flag::new(
     "Maximum number of learners in the cluster. Must be the same for all members.",
 )
 .in_file();
-static DOWNGRADE_CHECK_TIME: Flag = Flag::new(
+pub(super) static DOWNGRADE_CHECK_TIME: Flag = Flag::new(
     "downgrade-check-time",
     Kind::Duration,
     "5s",

@@ -224,7 +224,8 @@ pub static GRPC_KEEPALIVE_MIN_TIME: Flag = Flag::new(
     "grpc-keepalive-min-time",
     Kind::Duration,
     "5s",
-    "Minimum interval between pings of a client. A client that pings more often is disconnected.",
+    "Minimum interval between pings of a client. A client that pings more often is disconnected, \
+     except on a port that serves gRPC and HTTP with TLS.",
 )
 .in_file();
 
@@ -281,7 +282,7 @@ pub static RAFT_READ_TIMEOUT: Flag = Flag::new(
     "5s",
     "Read timeout of connections between members. At least 5s.",
 )
-.refused("the timeout between members is always five seconds");
+.except("the longer of the two timeouts holds for reads and writes");
 
 /// Write timeout of peer connections.
 pub static RAFT_WRITE_TIMEOUT: Flag = Flag::new(
@@ -290,7 +291,7 @@ pub static RAFT_WRITE_TIMEOUT: Flag = Flag::new(
     "5s",
     "Write timeout of connections between members. At least 5s.",
 )
-.refused("the timeout between members is always five seconds");
+.except("the longer of the two timeouts holds for reads and writes");
 
 /// Feature gates.
 pub static FEATURE_GATES: Flag = Flag::new(
@@ -300,7 +301,7 @@ pub static FEATURE_GATES: Flag = Flag::new(
     "Feature gates, as Name=true,Name=false.",
 )
 .in_file()
-.except("a gate that asks for what does not exist yet is refused by its name; LeaseCheckpoint is on unless it is switched off");
+.except("CompactHashCheck and LeaseCheckpoint are on unless they are switched off; beside these, only InitialCorruptCheck and SetMemberLocalAddr have a meaning");
 
 /// The flags of this group.
 pub static FLAGS: &[&Flag] = &[

@@ -1,4 +1,5 @@
-//! Declares the flags of the server: the 113 of etcd, and 15 obsolete ones that etcd still accepts.
+//! Declares the flags of the server: those of etcd, obsolete ones that it still accepts, and those
+//! of its earlier versions.
 //!
 //! Each flag is in one of three classes:
 //! - effective, if Tenet has the feature;
@@ -11,6 +12,7 @@ use tenet_cli::flag::{Flag, Group, Kind};
 pub mod auth;
 pub mod clustering;
 pub mod features;
+pub mod former;
 pub mod logging;
 pub mod member;
 pub mod security;
@@ -75,6 +77,10 @@ pub static GROUPS: &[Group] = &[
     Group {
         title: "Other",
         flags: &[&CONFIG_FILE, &VERSION],
+    },
+    Group {
+        title: "Former",
+        flags: former::FLAGS,
     },
     Group {
         title: "Obsolete",

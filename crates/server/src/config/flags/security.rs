@@ -147,7 +147,7 @@ static PEER_CRL_FILE: Flag = Flag::new(
     "Certificate revocation list for peer certificates.",
 )
 .path();
-static PEER_SKIP_CLIENT_SAN_VERIFICATION: Flag = Flag::new(
+pub(super) static PEER_SKIP_CLIENT_SAN_VERIFICATION: Flag = Flag::new(
     "peer-skip-client-san-verification",
     Kind::Bool,
     "false",
@@ -169,10 +169,11 @@ pub static CIPHER_SUITES: Flag = Flag::new(
 pub static CORS: Flag = Flag::new(
     "cors",
     Kind::Urls { also: &["*"] },
-    "*",
-    "Origins whose pages may read HTTP responses (CORS). `*` allows all.",
+    "",
+    "Origins whose pages may call the server from a browser, beside its own. `*` allows all.",
 )
-.in_file();
+.in_file()
+.except("other origins are refused, and none is listed by default; `*` is etcd's default");
 
 /// Allowed Host headers of HTTP requests.
 pub static HOST_WHITELIST: Flag = Flag::new(

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tenet_cli::flag::{Effect, Flag};
 use tenet_cli::log::{Field, Level};
-use tenet_cli::settings::Settings;
+use tenet_cli::settings::{Settings, Source};
 use tenet_runtime::Retention;
 
 use crate::config::{
@@ -66,7 +66,10 @@ fn every_flag_of_etcd_is_declared_once() {
     assert_eq!(all_flags().count(), names.len());
     let past = all_flags().filter(|flag| flag.hidden).count();
     // Four flags are Tenet's own: --console, --audit-log, --audit-log-events and --preload-bytes.
-    assert_eq!((names.len() - past, past), (113 + 4, 15));
+    assert_eq!(
+        (names.len() - past, past),
+        (113 + 4, 15 + flags::former::FLAGS.len())
+    );
 }
 
 #[test]
@@ -241,12 +244,33 @@ fn retention_is_hours_a_duration_or_a_number_of_revisions() {
 }
 
 #[test]
-fn unsupported_gates_are_refused_by_name() {
-    let error = refusal(&["--feature-gates=PriorityRequest=true"]);
-    assert!(
-        error.starts_with("--feature-gates with PriorityRequest=true is refused: "),
-        "{error}"
-    );
+fn peers_are_called_from_the_advertised_address_if_its_gate_is_on() {
+    let urls = "--initial-advertise-peer-urls=http://a:1,http://127.0.0.1:1,http://192.0.2.7:1";
+    let source = |args: &[&str]| invoke(args).expect("valid").network.source;
+    assert_eq!(source(&[urls]), None);
+    let gated = source(&[urls, "--feature-gates=SetMemberLocalAddr=true"]);
+    assert_eq!(gated, Some([192, 0, 2, 7].into()));
+}
+
+#[test]
+fn every_former_flag_has_a_successor_which_takes_precedence() {
+    for flag in all_flags().filter(|flag| flag.name.starts_with(flags::former::PREFIX)) {
+        let mut settings = Settings::new(flags::GROUPS);
+        let given = settings.give(flag, other_value(flag), Source::Environment);
+        given.expect(flag.name);
+        super::super::former::adopt(&mut settings);
+        let changed = settings.iter().filter(|setting| !setting.is_default());
+        assert_eq!(changed.count(), 2, "{}", flag.name);
+    }
+    let former = "--experimental-initial-corrupt-check";
+    let checks = |args: &[&str]| invoke(args).expect("valid").hash_checks.at_start;
+    assert!(checks(&[former]));
+    assert!(!checks(&[
+        former,
+        "--feature-gates=InitialCorruptCheck=false"
+    ]));
+    let both = invoke(&["--max-learners=2", "--experimental-max-learners=3"]);
+    assert_eq!(both.expect("valid").learners_max, 2);
 }
 
 #[test]
@@ -522,7 +546,7 @@ fn the_lists_for_documentation_contain_each_flag_once() {
     };
     let total = count("Effective (") + count("Accepted without effect (") + count("Refused (");
     assert_eq!(total, all_flags().count());
-    assert!(sections[3].contains("| `--raft-read-timeout` |"));
+    assert!(sections[3].contains("| `--proxy` |"));
 }
 
 #[test]

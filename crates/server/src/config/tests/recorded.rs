@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use tenet_cli::log::{Entry, Format};
 
 use crate::config::{Invocation, Notices, ServerConfig, Stop, load};
@@ -156,6 +156,11 @@ fn normalise(stream: &str, line: &str, folder: &str) -> Option<String> {
         !["level", "ts", "caller", "msg", "stacktrace"].contains(&key.as_str())
             && !OF_THE_BUILD.contains(&key.as_str())
     });
+    // The defaults differ, and Tenet logs no value of an unknown variable.
+    fields.retain(|key, value| key != "cors" || !(*value == json!([]) || *value == json!(["*"])));
+    if let Some(Value::String(variable)) = fields.get_mut("environment-variable") {
+        variable.truncate(variable.find('=').unwrap_or(variable.len()));
+    }
     if let Some(Value::String(error)) = fields.get_mut("error") {
         // The rest depends on the YAML library.
         let yaml = "error converting YAML to JSON: yaml: ";
