@@ -132,7 +132,8 @@ func TestSlowStream(t *testing.T) {
 
 // TestFixedRequests sends each request at once, and again slowly. Afterwards both have the same keys.
 func TestFixedRequests(t *testing.T) {
-	both := start(t, server.Options{})
+	// One request has an origin, which only etcd allows by default.
+	both := start(t, server.Options{Flags: []string{"--cors", "*"}})
 	for _, parts := range []int{1, 7} {
 		for _, r := range fixed {
 			if parts > 1 && r.asksMany() {

@@ -32,11 +32,16 @@ var differences = []difference{
 		want:  endsWithReason,
 	},
 	{
-		words: "`/debug/vars` is not served",
+		words: "A request with an `Origin`",
+		about: func(s step) bool { return s.page != nil && s.page.name == "Origin" },
+		want:  hasStatus("403 Forbidden"),
+	},
+	{
+		words: "It is served only with GET",
 		about: func(s step) bool {
-			return s.page != nil && s.page.path == "/debug/vars" && s.page.verb != http.MethodOptions
+			return s.page != nil && s.page.path == "/debug/vars" && s.page.verb == http.MethodOptions
 		},
-		want: isNotFound,
+		want: hasStatus("405 Method Not Allowed"),
 	},
 	{
 		words: "An Alarm with an action that does not exist",
@@ -48,12 +53,19 @@ var differences = []difference{
 	{
 		words: "A question about a lease that names none",
 		about: func(s step) bool { return s.page != nil && namesNoLease(s.page) },
-		want:  func(a answer) bool { return len(a.lines) > 0 && a.lines[0] == "400 Bad Request" },
+		want:  hasStatus("400 Bad Request"),
 	},
 	{
-		words: "Paths are taken as they are",
-		about: func(s step) bool { return s.page != nil && isRedirected(s.page) },
-		want:  isNotFound,
+		words: "The port for peers takes paths as they are",
+		about: func(s step) bool { return s.page != nil && s.page.toPeers && s.page.path == "/raft/stream" },
+		want:  hasStatus("404 Not Found"),
+	},
+	{
+		words: "is redirected as in etcd, but without a body",
+		about: func(s step) bool { return s.page != nil && s.page.path == "//health" },
+		allows: func(reference, tested answer) bool {
+			return len(reference.lines) > 0 && hasStatus(reference.lines[0])(tested)
+		},
 	},
 	{
 		words: "MemberUpdate refuses URLs that no member can have",
@@ -139,14 +151,6 @@ func updatesToBadURLs(s step) bool {
 	}))
 }
 
-// isRedirected reports whether Go's HTTP server would redirect to a cleaned path.
-func isRedirected(p *page) bool {
-	return p.verb != http.MethodOptions && strings.HasPrefix(p.path, "//") ||
-		p.toPeers && p.path == "/raft/stream"
-}
-
-func isNotFound(a answer) bool { return len(a.lines) > 0 && a.lines[0] == "404 Not Found" }
-
 // isRejectedUser reports whether a call was rejected because of its user.
 func isRejectedUser(a answer) bool {
 	return slices.ContainsFunc([]string{"user name is empty", "invalid auth token", "permission denied"}, func(why string) bool {
@@ -172,4 +176,8 @@ func namesNoLease(p *page) bool {
 	ask := &leasepb.LeaseInternalRequest{}
 	return p.toPeers && p.path == "/leases/internal" && p.verb == http.MethodPost &&
 		proto.Unmarshal([]byte(p.body), ask) == nil && ask.LeaseTimeToLiveRequest == nil
+}
+
+func hasStatus(status string) func(answer) bool {
+	return func(a answer) bool { return len(a.lines) > 0 && a.lines[0] == status }
 }

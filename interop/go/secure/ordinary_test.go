@@ -85,11 +85,11 @@ func TestKeysOfAllKinds(t *testing.T) {
 	}{
 		{"ECDSA on P-256: cfssl, step-ca, mkcert -ecdsa", curve(t, elliptic.P256()), ""},
 		{"ECDSA on P-384", curve(t, elliptic.P384()), ""},
-		{"ECDSA on P-521", curve(t, elliptic.P521()), "curves P-256 and P-384"},
+		{"ECDSA on P-521", curve(t, elliptic.P521()), ""},
 		{"Ed25519", ed25519Key(t), ""},
 		{"RSA of 2,048 bits: openssl, easy-rsa, kubeadm, cert-manager", rsaKey(t, 2048), ""},
 		{"RSA of 4,096 bits", rsaKey(t, 4096), ""},
-		{"RSA of 1,024 bits", rsaKey(t, 1024), "RSA of 2,048 to 4,096 bits"},
+		{"RSA of 1,024 bits", rsaKey(t, 1024), "RSA of 2,048 to 8,192 bits"},
 	} {
 		t.Run(made.name, func(t *testing.T) {
 			cert := certs.PEM(issuer.Sign(t, certs.Template(t, "server"), made.key))
@@ -172,7 +172,7 @@ func TestTheLogReportsThatClientsRejectTheCertificate(t *testing.T) {
 	authority(between)
 	key := curve(t, elliptic.P256())
 	leaf := certs.Sign(t, certs.Template(t, "server"), between, key, curve(t, elliptic.P256()))
-	s := startWith(t, server.Options{Trust: &tls.Config{InsecureSkipVerify: true}, ClientTLS: []string{
+	s := server.With(t, server.Options{Trust: &tls.Config{InsecureSkipVerify: true}, ClientTLS: []string{
 		"--cert-file", file(t, "own.pem", certs.PEM(leaf)), "--key-file", file(t, "own.key", certs.KeyPEM(t, key)),
 	}})
 	if err := write(t, s.Endpoint(), root.Trust(t)); err == nil {
@@ -220,7 +220,7 @@ func TestClientCertificatesOfCommonTools(t *testing.T) {
 	}
 	authorities = append(authorities, certs.PEM(trustedAlone, expiredAlone, trustedLeaf)...)
 	good := issuer.Issue(t, "good", certs.Holder{})
-	s := startWith(t, server.Options{Trust: issuer.Trust(t, good), ClientTLS: []string{
+	s := server.With(t, server.Options{Trust: issuer.Trust(t, good), ClientTLS: []string{
 		"--cert-file", own.Cert, "--key-file", own.Key, "--client-cert-auth",
 		"--trusted-ca-file", file(t, "trusted.pem", authorities),
 	}})
@@ -268,7 +268,7 @@ func TestASelfSignedCertificate(t *testing.T) {
 	cert, secret := file(t, "own.pem", certs.PEM(der)), file(t, "own.key", certs.KeyPEM(t, key))
 	trust := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 	trust.RootCAs.AppendCertsFromPEM(certs.PEM(der))
-	s := startWith(t, server.Options{Trust: trust, ClientTLS: []string{
+	s := server.With(t, server.Options{Trust: trust, ClientTLS: []string{
 		"--cert-file", cert, "--key-file", secret, "--client-cert-auth", "--trusted-ca-file", cert,
 	}})
 	if err := write(t, s.Endpoint(), trust); err != nil {

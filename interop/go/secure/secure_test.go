@@ -36,24 +36,8 @@ func start(t *testing.T, more ...string) (*server.Server, *certs.Authority, cert
 		"--cert-file", own.Cert, "--key-file", own.Key,
 		"--client-cert-auth", "--trusted-ca-file", authority.File,
 	}, more...)
-	s := startWith(t, server.Options{ClientTLS: flags, Trust: authority.Trust(t, client)})
+	s := server.With(t, server.Options{ClientTLS: flags, Trust: authority.Trust(t, client)})
 	return s, authority, client
-}
-
-func startWith(t *testing.T, options server.Options) *server.Server {
-	t.Helper()
-	options.Binary, options.Folder = os.Getenv("SERVER"), t.TempDir()
-	s, err := server.Start(options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.LogTail())
-		}
-		s.Close()
-	})
-	return s
 }
 
 // write puts a key with a new client.
@@ -139,7 +123,7 @@ func TestRevokedCertificatesAreRejected(t *testing.T) {
 	own := authority.Issue(t, "server", certs.Holder{CommonName: "server"})
 	good := authority.Issue(t, "good", certs.Holder{CommonName: "good"})
 	bad := authority.Issue(t, "bad", certs.Holder{CommonName: "bad"})
-	s := startWith(t, server.Options{Trust: authority.Trust(t, good), ClientTLS: []string{
+	s := server.With(t, server.Options{Trust: authority.Trust(t, good), ClientTLS: []string{
 		"--cert-file", own.Cert, "--key-file", own.Key, "--trusted-ca-file", authority.File,
 		"--client-crl-file", authority.Revoke(t, bad),
 	}})
@@ -179,7 +163,7 @@ func TestHTTPIsServedBesideGRPC(t *testing.T) {
 func TestOnePortServesTLSAndPlainText(t *testing.T) {
 	authority := certs.New(t)
 	own := authority.Issue(t, "server", certs.Holder{})
-	s := startWith(t, server.Options{
+	s := server.With(t, server.Options{
 		ClientTLS: []string{"--cert-file", own.Cert, "--key-file", own.Key}, AlsoPlain: true,
 		Trust: authority.Trust(t),
 	})
@@ -193,7 +177,7 @@ func TestOnePortServesTLSAndPlainText(t *testing.T) {
 
 func TestAutoTLS(t *testing.T) {
 	anyone := &tls.Config{InsecureSkipVerify: true}
-	s := startWith(t, server.Options{ClientTLS: []string{"--auto-tls"}, Trust: anyone})
+	s := server.With(t, server.Options{ClientTLS: []string{"--auto-tls"}, Trust: anyone})
 	if err := write(t, s.Endpoint(), anyone); err != nil {
 		t.Error(err)
 	}

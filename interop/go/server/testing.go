@@ -59,11 +59,18 @@ func Eventually(t testing.TB, what string, holds func() error) {
 // For starts a server for one test. If the test fails, it prints the end of the server's log.
 func For(t testing.TB, flags ...string) *Server {
 	t.Helper()
+	return With(t, Options{Flags: flags})
+}
+
+// With is For with other options than flags.
+func With(t testing.TB, options Options) *Server {
+	t.Helper()
 	binary, err := Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := Start(Options{Binary: binary, Folder: t.TempDir(), Flags: flags})
+	options.Binary, options.Folder = binary, t.TempDir()
+	own, err := Start(options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,3 +107,6 @@ func RawOf(t testing.TB, s *Server) *grpc.ClientConn {
 	t.Cleanup(func() { connection.Close() })
 	return connection
 }
+
+// FreeAddress returns an address of loopback that nothing listens on.
+func FreeAddress() (string, error) { return freeAddress() }
