@@ -89,6 +89,7 @@ func TestKeysOfAllKinds(t *testing.T) {
 		{"Ed25519", ed25519Key(t), ""},
 		{"RSA of 2,048 bits: openssl, easy-rsa, kubeadm, cert-manager", rsaKey(t, 2048), ""},
 		{"RSA of 4,096 bits", rsaKey(t, 4096), ""},
+		{"RSA of 5,120 bits", rsaKey(t, 5120), ""},
 		{"RSA of 1,024 bits", rsaKey(t, 1024), "RSA of 2,048 to 8,192 bits"},
 	} {
 		t.Run(made.name, func(t *testing.T) {
