@@ -18,7 +18,9 @@ export interface Presented {
 }
 
 const GZIP = "\x1f\x8b";
-const KUBERNETES = ["k8s\0", "k8s:enc:"];
+/** The tag with which CBOR describes itself. Kubernetes stores custom resources so, but others use it too. */
+export const CBOR = "\xd9\xd9\xf7";
+const KUBERNETES = ["k8s\0", "k8s:enc:", CBOR];
 const HEX_LINE_BYTES = 16;
 
 export async function present(value: Bytes, signal?: AbortSignal): Promise<Presented> {
@@ -61,8 +63,9 @@ async function presentPlain(value: Bytes, signal?: AbortSignal): Promise<Present
 }
 
 async function kubernetes(value: Bytes, signal?: AbortSignal): Promise<Presented> {
-  const decoded = call<{ json: string }>("browse/decode", { value: toWire(value) }, signal);
+  const decoded = call<{ json?: string }>("browse/decode", { value: toWire(value) }, signal);
   const [{ json }, yaml] = await Promise.all([decoded, import("yaml")]);
+  if (!json) return hex(value);
   const object = yaml.parse(json, { intAsBigInt: true });
   // kubectl reads YAML 1.1, in which a word such as "on" needs quotes.
   const text = yaml.stringify(object, { version: "1.1", lineWidth: 0 });
