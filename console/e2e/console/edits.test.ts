@@ -49,6 +49,7 @@ test("only collisions ask, they are in view, and Save waits for each", async () 
   expect(await saveButton(page).isDisabled()).toBe(true);
   await page.getByLabel("Keep mine").last().check();
   await press(page, "Edit the result");
+  await page.getByRole("alert").waitFor({ state: "detached" });
   await editor(page, "New value").pressSequentially("first ");
   await submit(page, "Save");
   await saved().toBe(

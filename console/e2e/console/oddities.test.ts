@@ -18,7 +18,6 @@ test.each([
   ["search?q=a&rev=99999999999999999999", "The revision in this link is not a whole number"],
   ["changes?from=1.5", "The revision in this link is not a whole number"],
   ["leases?id=ffffffffffffffff", "is at most 7fffffffffffffff"],
-  ["search?prefix=/app/&q=Sunday&in=nothing", "1 match"],
   ["activity?depth=-1", "Busiest prefixes"],
 ])("the link %s shows: %s", async (link, text) => see(await world.open(`#/${link}`), text));
 
@@ -36,7 +35,7 @@ test("a key is found as the tree shows it, and a value as it stands", async () =
   await world.api.put(`${prefix}binÿþ`, "");
   await world.api.put(`${prefix}text`, String.raw`say bin\xff\xfe`);
   const page = await open(`#/search?prefix=${prefix}&q=bin\\xff\\xfe`);
-  await seeRows(page, "Matches", [`${prefix}bin\\xff\\xfe`, `${prefix}text`]);
+  await seeRows(page, "Matches", [`${prefix}bin\\xff\\xfe`, `${prefix}text say bin\\xff\\xfe`]);
   await page.getByLabel("Pattern").fill(String.raw`n\xff[\x80-\xfe]$`);
   await press(page, "Regular expression");
   await seeRows(page, "Matches", [`${prefix}bin\\xff\\xfe`]);

@@ -101,7 +101,9 @@ describe.each([
     await press(page, "Restore this key");
     await submit(page, "Restore");
     await seeRows(page, "Differences", [`${prefix}1`]);
-    expect(await page.getByRole("region", { name: "Details" }).locator("h2").innerText()).toBe(`${prefix}0`);
+    expect(await page.getByRole("region", { name: "Details" }).locator("h2").first().innerText()).toBe(
+      `${prefix}0`,
+    );
     expect(await page.getByRole("button", { name: "Restore this key" }).count()).toBe(0);
   });
 });
@@ -155,6 +157,10 @@ test("a large restore shows its progress, is stopped, and is continued later", a
   await page.route("**/kv/txn", async (route) => {
     if (route.request().postData()!.includes("request_put")) {
       await see(page, "0 of 500 keys restored");
+      // The dialog has shrunk, so the second half of a double click lands beside it.
+      await page.mouse.move(5, 5);
+      await page.mouse.down({ clickCount: 2 });
+      await page.mouse.up({ clickCount: 2 });
       await press(page, "Cancel");
     }
     await route.fallback();

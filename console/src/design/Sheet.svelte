@@ -17,8 +17,9 @@
   });
 
   function pressed(event: MouseEvent) {
-    // Only a click next to the sheet has the dialog itself as its target.
-    if (event.target === dialog) open = false;
+    // Only a click next to the sheet has the dialog itself as its target. The second of a double click
+    // gets there if the first has made the sheet smaller.
+    if (event.target === dialog && event.detail < 2) open = false;
   }
 </script>
 

@@ -90,6 +90,9 @@
 </Frame>
 
 <style>
+  code {
+    white-space: nowrap;
+  }
   input {
     width: 8rem;
   }

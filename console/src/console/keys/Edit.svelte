@@ -13,6 +13,7 @@
 
   let { draft }: { draft: Draft } = $props();
   let open = $state(true);
+  let error = $state.raw<unknown>();
   /** What was typed meanwhile would be lost with the draft. */
   let isSaving = $state(false);
 
@@ -20,6 +21,11 @@
   $effect(() => {
     if (!open) drafts.close();
   });
+
+  function settle() {
+    draft.settle();
+    error = undefined;
+  }
 
   async function discard(finished: Draft) {
     open = false;
@@ -44,6 +50,7 @@
   action="Save"
   disabled={draft.undecided > 0}
   bind:open
+  bind:error
   {submit}
 >
   {#if draft.isNew}
@@ -65,7 +72,7 @@
       <span class="soft small" role="status">
         {draft.choices.length - draft.undecided} of {draft.choices.length} chosen
       </span>
-      <button type="button" class="button" disabled={draft.undecided > 0} onclick={() => draft.settle()}>
+      <button type="button" class="button" disabled={draft.undecided > 0} onclick={settle}>
         Edit the result
       </button>
     </p>
@@ -81,7 +88,12 @@
     {#if draft.form.language === "json" && !isJson(draft.text)}
       <p class="warn small" role="status">This is no longer valid JSON. It would be saved as it stands.</p>
     {:else}
-      <p class="soft small">{draft.form.note} {draft.seen?.lease ? "The key keeps its lease." : ""}</p>
+      <p class="soft small">
+        {#if draft.isMerged && draft.seen}The marks show what you change in revision {draft.seen
+            .mod_revision}.{/if}
+        {draft.form.note}
+        {draft.seen?.lease ? "The key keeps its lease." : ""}
+      </p>
     {/if}
   {/if}
 </Form>

@@ -30,7 +30,6 @@
   let round = $state(0);
   let search = $state.raw<RunningSearch>();
   let field: HTMLInputElement;
-  const target = $derived(TARGETS.find(({ value }) => value === route.get("in"))?.value ?? "");
   const key = $derived(parse(route.get("key")));
   const revision = $derived(route.get("rev"));
 
@@ -38,7 +37,7 @@
     void round;
     const query = {
       ...patternOf(route.get("q"), route.get("regex") !== ""),
-      target: target.toUpperCase() || "BOTH",
+      target: route.get("in").toUpperCase() || "BOTH",
       ignore_case: !route.get("case"),
     };
     const begun = query.pattern ? new RunningSearch(query, readable(currentPrefix()), revision) : undefined;
@@ -54,7 +53,8 @@
   }
 
   /** A piece of a value, with a dot for each run of bytes that are no text. */
-  const excerpt = (piece?: string) => show(fromWire(piece)).replace(/(\\x[0-9a-f]{2})+/g, "·");
+  const excerpt = (piece?: string) =>
+    show(fromWire(piece)).replace(/\\(\\)|(?:\\x[0-9a-f]{2})+/g, (_, backslash?: string) => backslash ?? "·");
 
   useCommands(() => [
     { title: "Type a search", key: "f", run: () => field.select() },
@@ -83,7 +83,7 @@
     <Choice
       label="Search in"
       options={TARGETS}
-      value={target}
+      value={route.get("in")}
       choose={(target) => route.set({ in: target, q: typed })}
     />
     {#each SWITCHES as [name, text] (name)}

@@ -16,7 +16,7 @@
   // Neither call needs a leader, so the console also opens when the quorum is lost.
   const status = resource(
     async () => {
-      const silence = setTimeout(() => (isSilent = true), SILENT_MS);
+      const silence = setTimeout(() => (isSilent = !session.needsLogin), SILENT_MS);
       try {
         return (await Promise.all([probe<Status>("maintenance/status"), session.refresh()]))[0];
       } finally {

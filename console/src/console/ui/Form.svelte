@@ -12,6 +12,8 @@
     danger?: boolean;
     disabled?: boolean;
     submit: () => unknown;
+    /** Why the action has failed. */
+    error?: unknown;
     children: Snippet;
   }
   let {
@@ -21,9 +23,9 @@
     danger = false,
     disabled = false,
     submit,
+    error = $bindable(),
     children,
   }: Props = $props();
-  let error = $state.raw<unknown>();
   let busy = $state(false);
 
   async function submitted(event: SubmitEvent) {

@@ -94,6 +94,8 @@ const theme = EditorView.theme({
   ".cm-panels, .cm-textfield, .cm-button": { background: "var(--paper)", color: "var(--ink)" },
   ".cm-specialChar": { color: "var(--broken)" },
   ".cm-collapsedLines": { background: "var(--paper)", color: "var(--ink-soft)" },
+  // Few fonts have the ornament that stands there.
+  ".cm-collapsedLines::before, .cm-collapsedLines::after": { display: "none" },
   "&.cm-merge-b .cm-changedLine": tint("--good", 9),
   "&.cm-merge-b .cm-changedText": { ...tint("--good", 17), fontWeight: "700" },
   ".cm-deletedChunk": tint("--broken", 8),
