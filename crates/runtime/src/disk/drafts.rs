@@ -92,7 +92,7 @@ impl DraftWriter {
     fn create(&self, path: FilePath, pieces: &[Bytes]) -> io::Result<(File, Draft)> {
         let full = self.roots.locate(&path);
         let mut writer = create_new(&full)?;
-        let file = ClosedLater::segment(File::open(&full)?, Some(full.clone()))?;
+        let file = ClosedLater::temporary(File::open(&full)?, full.clone());
         // The store takes it by a hard link, which not every file system has.
         let link = full.with_extension(format!("link{DRAFT_ENDING}"));
         fs::hard_link(full, &link)?;

@@ -32,7 +32,6 @@ pub use system::raise_descriptor_limit;
 pub(crate) use system::{ignore_missing, uninterrupted};
 
 use crate::metrics::DiskMetrics;
-use closer::ClosedLater;
 use cold_copy::NewSegment;
 use rustix::fs::{Advice, fadvise};
 use segment::OpenSegment;
@@ -91,9 +90,6 @@ pub(crate) struct RealDisk {
     only_appends: bool,
     /// With more free space than this, segments of the WAL and indexes are freed in the background.
     ample_bytes: u64,
-    /// Such a segment and its directory. It must not shrink before that is synced: a loss of power could
-    /// bring its name back.
-    removed: Option<(File, FilePath)>,
 }
 
 impl RealDisk {
@@ -110,12 +106,10 @@ impl RealDisk {
             segment: None,
             only_appends: false,
             ample_bytes: SPACE_AMPLE_BYTES,
-            removed: None,
         }
     }
 
-    /// The same disk for a WAL that is repaired, so that it has only zeros behind each write. Nothing
-    /// may read a segment that it removes.
+    /// The same disk for a WAL that is repaired, so that it has only zeros behind each write.
     pub(crate) fn for_appends(self) -> Self {
         RealDisk {
             segment: None,
@@ -168,13 +162,7 @@ impl RealDisk {
                 self.file(&path)?.set_len(len)
             }
             DiskOp::SyncData { path } => self.sync_data(&path),
-            DiskOp::SyncDir { path } => {
-                self.sync_dir(&path)?;
-                if let Some((file, _)) = self.removed.take_if(|(_, dir)| *dir == path) {
-                    drop(ClosedLater::from(file));
-                }
-                Ok(())
-            }
+            DiskOp::SyncDir { path } => self.sync_dir(&path),
             DiskOp::Rename { from, to } => self.rename(&from, to),
             DiskOp::Link { from, to } => {
                 fs::hard_link(self.roots.locate(&from), self.roots.locate(&to))
@@ -217,14 +205,9 @@ impl RealDisk {
     fn remove(&mut self, path: &FilePath) -> io::Result<()> {
         self.open.remove(path);
         let full = self.roots.locate(path);
-        if is_index(path) && self.has_ample_space(path) {
-            // It may shrink at once: the durable manifest does not name it, and no view reads it.
+        // Freeing a whole segment of the WAL can take 40 ms.
+        if (is_index(path) || self.only_appends) && self.has_ample_space(path) {
             return ignore_missing(remove_large_file(&full));
-        }
-        if self.only_appends && self.has_ample_space(path) {
-            // While it is open, only its name goes. Freeing a whole segment can take 40 ms.
-            let file = File::options().write(true).open(&full);
-            self.removed = file.ok().map(|file| (file, path.parent()));
         }
         ignore_missing(fs::remove_file(full))
     }

@@ -4,6 +4,7 @@ use super::cold_copy::io_counters;
 use super::cold_copy::tests::fetched_bytes;
 use super::*;
 use bytes::Bytes;
+use std::os::unix::fs::MetadataExt as _;
 use std::time::Duration;
 use tenet_base::limits::{STORE_WRITE_BACK_BYTES, WAL_SEGMENT_BYTES};
 
@@ -272,79 +273,47 @@ fn a_segment_that_is_cut_gets_its_last_block_from_memory() {
     assert_eq!(fs::read(&full).unwrap() == b"memory", is_direct);
 }
 
-fn shrinks(file: &File, patience_ms: u32) -> bool {
-    (0..patience_ms).any(|_| {
-        std::thread::sleep(std::time::Duration::from_millis(1));
-        file.metadata().unwrap().len() < WAL_SEGMENT_BYTES
-    })
-}
-
-/// Makes a large file, removes it, and returns it, still open.
-fn removed(disk: &mut RealDisk, path: &str) -> File {
-    let path = FilePath::new(path);
-    let full = disk.roots.locate(&path);
-    fs::create_dir_all(parent(&full)).unwrap();
-    let file = File::create(&full).unwrap();
-    file.set_len(WAL_SEGMENT_BYTES).unwrap();
-    disk.run(vec![DiskOp::Remove { path }]).unwrap();
-    assert!(!full.exists());
-    file
+/// How many descriptors of this process are open on the same file.
+fn descriptors_of(file: &File) -> usize {
+    let identity = |file: fs::Metadata| (file.dev(), file.ino());
+    let wanted = identity(file.metadata().unwrap());
+    let all = fs::read_dir("/proc/self/fd").unwrap().flatten();
+    all.filter(|one| fs::metadata(one.path()).is_ok_and(|file| identity(file) == wanted))
+        .count()
 }
 
 #[test]
-fn a_segment_is_freed_in_steps_once_its_removal_is_durable() {
+fn a_removed_file_stays_whole_for_another_program_that_reads_it() {
     let dir = tempfile::tempdir().unwrap();
     let mut disk = disk(dir.path()).for_appends();
     disk.ample_bytes = 0;
-    let segment = removed(&mut disk, "member/wal/0.wal");
-    let mut shrinks_after_sync = |dir: &str, patience_ms: u32| {
-        let path = FilePath::new(dir);
-        disk.run(vec![DiskOp::SyncDir { path }]).unwrap();
-        shrinks(&segment, patience_ms)
-    };
-    assert!(!shrinks_after_sync(MEMBER_DIR, 100));
-    assert!(shrinks_after_sync(WAL_DIR, 30_000));
-}
-
-#[test]
-fn a_segment_is_freed_at_once_if_space_is_short() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut disk = disk(dir.path()).for_appends();
-    disk.ample_bytes = u64::MAX;
-    removed(&mut disk, "member/wal/0.wal");
-    assert!(disk.removed.is_none());
-}
-
-#[test]
-fn an_old_index_is_freed_in_steps_and_values_stay_readable() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut disk = disk(dir.path());
-    disk.ample_bytes = 0;
-    let values = removed(&mut disk, "store/1.segment");
-    let path = FilePath::new("store");
-    disk.run(vec![DiskOp::SyncDir { path }]).unwrap();
-    assert!(shrinks(&removed(&mut disk, "store/2.index"), 30_000));
-    // The closer works in order.
-    assert!(!shrinks(&values, 1));
-}
-
-#[test]
-fn removed_values_are_freed_in_steps_after_their_last_reader() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut disk = disk(dir.path());
-    disk.ample_bytes = 0;
-    let path = FilePath::new("store/0000000000000001.segment");
-    fs::create_dir(dir.path().join("store")).unwrap();
-    let values = File::create(disk.roots.locate(&path)).unwrap();
-    values.set_len(WAL_SEGMENT_BYTES).unwrap();
-    let (first, last) = (disk.open(&path).unwrap(), disk.open(&path).unwrap());
-    disk.run(vec![DiskOp::Remove { path }]).unwrap();
-    drop(first);
-    // The closer works in order.
-    assert!(shrinks(&removed(&mut disk, "store/2.index"), 30_000));
-    assert_eq!(last.read(WAL_SEGMENT_BYTES - 1, 1).unwrap(), [0][..]);
-    drop(last);
-    assert!(shrinks(&values, 30_000));
+    for name in [
+        "member/wal/0.wal",
+        "member/store/2.index",
+        "member/store/0000000000000001.segment",
+    ] {
+        let path = FilePath::new(name);
+        let full = disk.roots.locate(&path);
+        fs::create_dir_all(parent(&full)).unwrap();
+        let other_program = File::create(&full).unwrap();
+        other_program.set_len(WAL_SEGMENT_BYTES).unwrap();
+        let own_reader = disk.open(&path).unwrap();
+        let sync = DiskOp::SyncDir {
+            path: path.parent(),
+        };
+        disk.run(vec![DiskOp::Remove { path }, sync]).unwrap();
+        drop(own_reader);
+        let is_closed = (0..30_000).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(1));
+            descriptors_of(&other_program) == 1
+        });
+        assert!(is_closed && !full.exists(), "{name}");
+        assert_eq!(
+            other_program.metadata().unwrap().len(),
+            WAL_SEGMENT_BYTES,
+            "{name}"
+        );
+    }
 }
 
 /// Reserves more than any file may have: reserving all free space would take it from every

@@ -1,8 +1,12 @@
 //! Reads the real file system, on the calling thread. It knows nothing of the files that are open for writing.
+//!
+//! A read that fails is tried again a few times. Its error would otherwise count as damage, which
+//! stops the writes of the whole cluster, and many errors pass: a path to a disk that is switched, or
+//! a moment without memory or file descriptors.
 
 use super::closer::ClosedLater;
 use super::system::{fill, list, open_without_access_times, read_past_cache, space};
-use super::{RealDisk, disk_error, is_store_segment};
+use super::{RealDisk, disk_error};
 use crate::cores::RealCores;
 use bytes::{Bytes, BytesMut};
 use rustix::fs::{Advice, fadvise};
@@ -13,6 +17,7 @@ use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tenet_base::cores::Cores;
 use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
 
@@ -20,6 +25,33 @@ use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
 const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
 /// Linux shortens longer advice to the largest request or read-ahead of the disk, by default at least this.
 const ADVICE_BYTES: u64 = 128 * 1024;
+
+/// The pauses before a read is tried again.
+const RETRY_PAUSES_MS: [u64; 3] = [10, 100, 500];
+
+/// Runs `read`, and again after an error that may pass.
+fn with_retries<T>(
+    operation: &'static str,
+    path: &FilePath,
+    mut read: impl FnMut() -> io::Result<T>,
+) -> Result<T, DiskError> {
+    let mut pauses_ms = RETRY_PAUSES_MS.into_iter();
+    loop {
+        let error = match read() {
+            Ok(found) => return Ok(found),
+            Err(error) => error,
+        };
+        let lasts = matches!(
+            error.kind(),
+            ErrorKind::NotFound | ErrorKind::PermissionDenied | ErrorKind::UnexpectedEof
+        );
+        let Some(pause_ms) = pauses_ms.next().filter(|_| !lasts) else {
+            return Err(disk_error(operation, path.clone(), &error));
+        };
+        tracing::warn!(%path, %error, "failed to {operation} a file; trying again");
+        std::thread::sleep(Duration::from_millis(pause_ms));
+    }
+}
 
 impl DiskView for RealDisk {
     fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
@@ -44,16 +76,12 @@ impl DiskView for RealDisk {
             buffer.truncate(filled);
             Ok(buffer.freeze())
         };
-        read().map_err(|error| disk_error("read", path.clone(), &error))
+        with_retries("read", path, read)
     }
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
-        let file = open_without_access_times(&self.roots.locate(path));
-        let file = file.and_then(|file| match is_store_segment(path.name()) {
-            true => ClosedLater::segment(file, None),
-            false => Ok(file.into()),
-        });
-        let file = file.map_err(|error| disk_error("open", path.clone(), &error))?;
+        let full = self.roots.locate(path);
+        let file = with_retries("open", path, || open_without_access_times(&full))?.into();
         Ok(Arc::new(OpenFile {
             path: path.clone(),
             file,
@@ -61,10 +89,10 @@ impl DiskView for RealDisk {
     }
 
     fn read_medium(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        match read_past_cache(&self.roots.locate(path), offset, len) {
-            Ok(Some(bytes)) => Ok(bytes),
-            Ok(None) => self.read_at(path, offset, len),
-            Err(error) => Err(disk_error("read", path.clone(), &error)),
+        let full = self.roots.locate(path);
+        match with_retries("read", path, || read_past_cache(&full, offset, len))? {
+            Some(bytes) => Ok(bytes),
+            None => self.read_at(path, offset, len),
         }
     }
 
@@ -108,8 +136,9 @@ pub(super) struct OpenFile {
 impl FileReader for OpenFile {
     fn read(&self, offset: u64, len: usize) -> Result<Bytes, DiskError> {
         let mut buffer = BytesMut::zeroed(len);
-        let read = self.file.read_exact_at(&mut buffer, offset);
-        read.map_err(|error| disk_error("read", self.path.clone(), &error))?;
+        with_retries("read", &self.path, || {
+            self.file.read_exact_at(&mut buffer, offset)
+        })?;
         Ok(buffer.freeze())
     }
 
@@ -128,11 +157,10 @@ impl FileReader for OpenFile {
         let slices = &mut [IoSliceMut::new(&mut buffer)];
         match rustix::io::preadv2(&*self.file, slices, offset, ReadWriteFlags::NOWAIT) {
             Ok(read) if read == len => Ok(Some(buffer.freeze())),
-            // Not all of it is in the page cache.
-            Ok(_) | Err(Errno::AGAIN | Errno::INTR) => Ok(None),
             // The file system does not support `NOWAIT`: read with waiting.
             Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => self.read(offset, len).map(Some),
-            Err(error) => Err(disk_error("read", self.path.clone(), &error.into())),
+            // Not all of it is in the page cache. An error is left to the read that may wait.
+            Ok(_) | Err(_) => Ok(None),
         }
     }
 }
