@@ -170,7 +170,7 @@ impl Method {
 
             Method::OverviewMembers => row(Local, NotNeeded, Serves, Limits::None, User),
             Method::OverviewMoveLeader => row(Local, Needed, Rejects, Limits::None, Root),
-            Method::OverviewCaller => row(Local, NotNeeded, Serves, Limits::None, Open),
+            Method::OverviewCaller | Method::OverviewLogout => row(Local, NotNeeded, Serves, Limits::None, Open),
 
             Method::AuthStatus => row(Read, Needed, Rejects, Limits::None, Open),
             Method::AuthUserGet | Method::AuthRoleGet => row(Read, Needed, Rejects, Limits::None, Own),

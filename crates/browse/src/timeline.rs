@@ -38,11 +38,13 @@ impl Timeline {
         }
     }
 
-    /// The samples from a revision on, oldest first.
+    /// The samples from a revision on, oldest first, after the last one before it. That one shows that
+    /// earlier times were known.
     #[must_use]
     pub fn since(&self, revision: i64) -> Vec<Moment> {
         let all = self.minutes.iter().chain(&self.seconds);
-        all.filter(|moment| moment.revision >= revision)
+        let before = all.clone().take_while(|moment| moment.revision < revision);
+        all.skip(before.count().saturating_sub(1))
             .copied()
             .collect()
     }
@@ -72,8 +74,9 @@ mod tests {
     }
 
     #[test]
-    fn idle_seconds_a_clock_set_back_and_compacted_revisions_are_left_out() {
+    fn idle_seconds_a_clock_set_back_and_compacted_revisions_but_the_last_are_left_out() {
         let samples = [(10, 1), (11, 2), (12, 2), (5, 3), (13, 4)];
-        assert_eq!(times(samples, 2), [11, 13]);
+        assert_eq!(times(samples, 1), [10, 11, 13]);
+        assert_eq!(times(samples, 4), [11, 13]);
     }
 }

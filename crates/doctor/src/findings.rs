@@ -17,7 +17,8 @@ const CLOCKS_APART_MAX_S: f64 = 2.0;
 /// Leader changes in an hour that need no explanation.
 const LEADER_CHANGES_PER_HOUR_MAX: f64 = 6.0;
 const HOUR_S: f64 = 3_600.0;
-const DAY_S: f64 = 24.0 * HOUR_S;
+/// A day, and time for a nightly snapshot to be late.
+const SNAPSHOT_AGE_MAX_S: f64 = 25.0 * HOUR_S;
 /// Days before the end of a certificate at which it should be replaced.
 const CERTIFICATE_DAYS_MIN: f64 = 21.0;
 
@@ -103,7 +104,8 @@ pub fn findings_of_endpoints(pages: &[(String, Result<Page, String>)]) -> Vec<Fi
         Err(error) => finding(
             Weight::Critical,
             format!("{endpoint} does not answer: {error}"),
-            "Check the address and the flags for TLS. Look at the member's log, and start it.",
+            "Look at the member's log: it may be down, or wait for a quorum before it serves. \
+             Otherwise check the address and the flags for TLS.",
         ),
         Ok(page) if page.value("etcd_server_has_leader") == Some(0.0) => finding(
             Weight::Critical,
@@ -344,15 +346,9 @@ impl Cluster {
     }
 
     fn backup(&self) -> Option<Finding> {
-        let count = "etcd_disk_backend_snapshot_duration_seconds_count";
         let mut answered = self.seen.iter().filter(|seen| seen.status.is_ok());
-        let none = answered.all(|seen| {
-            let day = seen
-                .page
-                .uptime_s()
-                .is_some_and(|uptime_s| uptime_s > DAY_S);
-            day && seen.page.value(count) == Some(0.0)
-        });
+        let is_old = |age_s: f64| age_s > SNAPSHOT_AGE_MAX_S;
+        let none = answered.all(|seen| seen.page.snapshot_age_s().is_some_and(is_old));
         if !none || self.answers().next().is_none() {
             return None;
         }
@@ -666,5 +662,13 @@ mod tests {
             &["no snapshot was taken for a day or more etcdctl snapshot save"],
         );
         expect(&with(old), &[]);
+        let after_one = |age_s: u32| {
+            let page = format!(
+                "tenet_snapshot_age_seconds {age_s}\netcd_disk_backend_snapshot_duration_seconds_count 1"
+            );
+            after(|cluster| cluster.seen = (1..=3).map(|id| seen(id, &page)).collect())
+        };
+        expect(&after_one(3_600), &[]);
+        expect(&after_one(200_000), &["no snapshot was taken for a day"]);
     }
 }

@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket";
 
 /// How the names of all series begin that a finding depends on.
-const NEEDED: [&str; 9] = [
+const NEEDED: [&str; 10] = [
     SYNC,
     "etcd_disk_backend_snapshot_duration_seconds_count",
     "etcd_server_has_leader",
@@ -15,6 +15,7 @@ const NEEDED: [&str; 9] = [
     "os_fd_",
     "process_start_time_seconds",
     "tenet_client_connections_",
+    "tenet_snapshot_age_seconds",
     "tenet_time_seconds",
     "tenet_tls_certificate_days_left",
 ];
@@ -90,6 +91,13 @@ impl Page {
     pub fn uptime_s(&self) -> Option<f64> {
         let start = self.value("process_start_time_seconds")?;
         Some((self.read_unix_s - start).max(0.0))
+    }
+
+    /// Seconds in which the member is known to have sent no snapshot. etcd only counts them.
+    pub(crate) fn snapshot_age_s(&self) -> Option<f64> {
+        let count = self.value("etcd_disk_backend_snapshot_duration_seconds_count");
+        self.value("tenet_snapshot_age_seconds")
+            .or_else(|| self.uptime_s().filter(|_| count == Some(0.0)))
     }
 
     /// Seconds by which the clock of the member is ahead of this machine's.

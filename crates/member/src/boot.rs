@@ -1,29 +1,23 @@
 //! Creates a member from its data directory: a new one, one that joins a cluster, or a restart.
 //!
-//! - Without a log, the member is new. Its log begins with the records that etcd writes first, and
-//!   with a configuration change for each member of the initial cluster.
+//! - In an empty directory, the member is new. Its log begins with the records that etcd writes
+//!   first, and with a configuration change for each member of the initial cluster.
 //! - A member that joins a running cluster starts with an empty log. It is in no configuration yet,
 //!   so it cannot vote or campaign, and gets everything from the leader.
 //! - With a log, the member restarts: the store has the state at its cut A = (index, term), the log
 //!   is read from A on, and no entry at or below A is applied again.
 //!
-//! A start fails, without changing the directory, if there is a log but no store, if the store or
-//! the log is damaged, if the log does not have A with the same term, or if the store belongs to
-//! another member or cluster. A directory of etcd must be [taken over](crate::EtcdDirectory) first.
-//!
-//! ```text
-//! member/wal/                 the WAL, in etcd's format
-//! member/store/               the state, see `docs/store-format.md`
-//! member/ballast              reserved space for a full disk, see `space`
-//! member/wal/ballast.tmp      the same, if the WAL is on another file system
-//! member/snap/db              a text for operators; etcd's tools fail to open it
-//! ```
+//! A start fails, without changing the directory, if a part is missing or damaged, or if the parts
+//! do not [belong together](crate::directory). A directory of etcd must be
+//! [taken over](crate::EtcdDirectory) first.
 
 use crate::applier::{Applier, ApplierOptions};
+use crate::boot_error::BootError;
 use crate::compactor::Retention;
 use crate::consensus::{Consensus, limited_config};
+use crate::directory::{Layout, create_member_dir, create_store_dir, is_initialized, open_log_of};
 use crate::etcd_directory::{has_database, is_etcds, leave_note, set_database_aside};
-use crate::force_new_cluster::remove_other_members;
+use crate::force_new_cluster::{force_once, remember_flag};
 use crate::frontend::{Frontend, Limits};
 use crate::identity::{Identity, RequestIds};
 use crate::keeper::Keeper;
@@ -31,22 +25,22 @@ use crate::lease::{LeaseOptions, Lessor};
 use crate::log_writer::LogWriter;
 use crate::own_proposals::OwnProposals;
 use crate::progress::Progress;
-use crate::snapshot::{Receiver, TakeInError};
-use crate::space::{Ballast, Space};
+use crate::snapshot::Receiver;
+use crate::space::{Ballast, Space, first_segment};
 use crate::tokens::Tokens;
 use crate::waiter::Waiter;
 use crate::watch::{WatchHub, WatchOptions};
 use bytes::Bytes;
 use std::sync::Arc;
-use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath};
+use tenet_base::disk::{DiskOp, DiskView, FilePath};
 use tenet_base::{Index, MemberId, Term, limits};
 use tenet_proto::membershippb::Attributes;
 use tenet_proto::prost::Message as _;
 use tenet_proto::raftpb::{ConfChange, ConfChangeType, ConfState, Entry, EntryType, HardState};
 use tenet_raft::{Config, MemoryLog, Raft};
-use tenet_state::{Member, RecoverError, State, bootstrap_member_id, cluster_id};
-use tenet_store::{Manifest, OpenError, Opened, Store};
-use tenet_wal::{Metadata, Position, WalError};
+use tenet_state::{Member, State, bootstrap_member_id, cluster_id};
+use tenet_store::{Manifest, Store};
+use tenet_wal::Position;
 
 /// The term of the configuration changes that found a cluster. It has no leader.
 pub(crate) const FOUNDING_TERM: Term = Term(1);
@@ -75,7 +69,7 @@ pub struct Options {
     /// restart.
     pub joins: Option<Identity>,
     /// Remove all other members, which are lost for good (`--force-new-cluster`); ignored by a new
-    /// member.
+    /// member, and if it was set at the last start too.
     pub force_new_cluster: bool,
     /// Ticks without a message from a leader before an election.
     pub election_ticks: u32,
@@ -113,74 +107,6 @@ pub struct Options {
     pub seed: u64,
 }
 
-/// Why a member could not be created from its data directory.
-#[derive(Debug, thiserror::Error)]
-#[allow(missing_docs)]
-pub enum BootError {
-    #[error(transparent)]
-    Disk(#[from] DiskError),
-    #[error(transparent)]
-    Wal(#[from] WalError),
-    #[error(
-        "the store cannot be opened: {0}. Restore this member from a snapshot, or remove it and add it again"
-    )]
-    Store(#[from] OpenError),
-    #[error(
-        "the store cannot be recovered: {0}. Restore this member from a snapshot, or remove it and add it again"
-    )]
-    Recover(#[from] RecoverError),
-    #[error(
-        "{wal} has a log, but neither {store} nor a database of etcd is there: put it back, restore a \
-         snapshot into an empty directory, or remove this member and add it again"
-    )]
-    NoStore { wal: FilePath, store: FilePath },
-    #[error(
-        "{path}: {error}. Nothing was changed. If etcd starts on this directory, take a snapshot \
-         with \"etcdctl snapshot save\" and restore it into an empty directory; if not, restore an \
-         earlier one, or remove this member and add it again"
-    )]
-    Database {
-        path: FilePath,
-        error: Box<TakeInError>,
-    },
-    #[error(
-        "{path} was written by etcd 3.4 or earlier: start etcd 3.5, 3.6 or 3.7 on this directory once, \
-         or restore a snapshot into an empty directory"
-    )]
-    DatabaseTooOld { path: FilePath },
-    #[error(
-        "{database} has the state at entry {applied}, but the log has a snapshot record at {in_log}: the \
-         database is older than the log; put the right one back, or remove this member and add it again"
-    )]
-    DatabaseBehindLog {
-        database: FilePath,
-        applied: Index,
-        in_log: Index,
-    },
-    #[error("this data directory is still etcd's: it must be taken over first")]
-    StillEtcds,
-    #[error("{path} is a database of etcd without a log; move it away to create a new member here")]
-    ForeignDatabase { path: FilePath },
-    #[error("couldn't find local name \"{0}\" in the initial cluster configuration")]
-    NotInCluster(String),
-    #[error(
-        "the log in {path} belongs to member {log}, but the store to member {store}; use the data and \
-         WAL directories of the same member"
-    )]
-    OtherMember {
-        path: FilePath,
-        log: MemberId,
-        store: MemberId,
-    },
-    #[error(
-        "--force-new-cluster: this member has no data of the cluster, or was removed from it; use \
-         another member, or restore a snapshot"
-    )]
-    NothingToKeep,
-    #[error("invalid settings of the Raft core: {0}")]
-    Config(String),
-}
-
 /// A member that is ready to run.
 #[derive(Debug)]
 pub struct Booted<W> {
@@ -190,6 +116,9 @@ pub struct Booted<W> {
     pub identity: Identity,
     /// Whether it must not vote before the others confirm that it is new: see [`crate::newcomer`].
     pub is_newcomer: bool,
+    /// The members that `prepare` removes for `--force-new-cluster`. The caller must ask them
+    /// first: see [`crate::force_new_cluster::objection`].
+    pub forced_out: Vec<Member>,
     /// The actors.
     pub consensus: Consensus<W>,
     #[allow(missing_docs)]
@@ -212,123 +141,54 @@ pub struct Booted<W> {
     pub report: Vec<String>,
 }
 
-/// The directories of a member, relative to the root of the disk.
-#[derive(Clone, Debug)]
-pub(crate) struct Layout {
-    member: FilePath,
-    pub(crate) wal: FilePath,
-    pub(crate) store: FilePath,
-    pub(crate) ballast: FilePath,
-    pub(crate) log_ballast: FilePath,
-    pub(crate) snap: FilePath,
-    /// The path of etcd's database.
-    pub(crate) note: FilePath,
-}
-
-impl Layout {
-    pub(crate) fn new() -> Self {
-        let member = FilePath::new("member");
-        let snap = member.join("snap");
-        Layout {
-            wal: member.join("wal"),
-            // etcd ignores files with this extension.
-            log_ballast: member.join("wal").join("ballast.tmp"),
-            store: member.join("store"),
-            ballast: member.join("ballast"),
-            note: snap.join("db"),
-            snap,
-            member,
-        }
-    }
-}
-
-/// The directory of the store, relative to the root of the disk.
-#[must_use]
-pub fn store_dir() -> FilePath {
-    Layout::new().store
-}
-
 /// Creates the member of a data directory, or a new one if it is empty.
 ///
 /// # Errors
 /// See [`BootError`]. This function changes nothing on the disk.
 pub fn boot<W: Waiter>(view: &dyn DiskView, options: &Options) -> Result<Booted<W>, BootError> {
     let layout = Layout::new();
-    let segments = view.list(&layout.wal)?.unwrap_or_default();
-    let has_log = segments.iter().any(|name| name.ends_with(".wal"));
-    let has_store = view.list(&layout.store)?.is_some();
-    if has_log && is_etcds(view, &layout, options.wal)? {
+    let mut booted = if !is_initialized(view)? {
+        create(view, &layout, options)?
+    } else if is_etcds(view, &layout, options.wal)? {
         return Err(BootError::StillEtcds);
-    }
-    match (has_log, has_store) {
-        (true, true) => restart(view, &layout, options),
-        (true, false) => Err(BootError::NoStore {
-            wal: layout.wal.clone(),
-            store: layout.store,
-        }),
-        (false, _) => match options.joins {
-            None => found(view, &layout, options),
-            Some(identity) => join(view, &layout, identity, options),
-        },
-    }
+    } else {
+        restart(view, &layout, options)?
+    };
+    let remembered = remember_flag(view, &layout, options.force_new_cluster)?;
+    booted.prepare.extend(remembered);
+    Ok(booted)
 }
 
-/// Creates a new member of a new cluster.
-fn found<W: Waiter>(
+/// Creates a new member, of a new cluster or of a running one.
+fn create<W: Waiter>(
     view: &dyn DiskView,
     layout: &Layout,
     options: &Options,
 ) -> Result<Booted<W>, BootError> {
-    refuse_foreign_database(view, layout)?;
-    let founders = &options.initial_cluster;
-    let token = &options.initial_cluster_token;
+    let (founders, token) = (&options.initial_cluster, &options.initial_cluster_token);
     let id_of = |founder: &Founder| bootstrap_member_id(&founder.peer_urls, token);
-    let identity = founding_identity(founders, &options.name, token)?;
-    let member = identity.member;
-    let (hard_state, entries) = founding_entries(founders, id_of);
-    let mut prepare = prepare_directories(layout);
-    let metadata = Metadata {
-        member,
-        cluster: identity.cluster,
+    let (identity, (hard_state, entries)) = match options.joins {
+        Some(identity) => (identity, Default::default()),
+        None => (
+            founding_identity(founders, &options.name, token)?,
+            founding_entries(founders, id_of),
+        ),
     };
+    let mut prepare = create_member_dir(layout);
     // The log appears together with these entries; without them a restart would find no voters.
     let wal = tenet_wal::create_founded(
         &layout.wal,
-        metadata,
-        options.wal,
+        identity.into(),
+        first_segment(view, layout, options.wal),
         &hard_state,
         &entries,
         &mut prepare,
     );
+    prepare.extend(create_store_dir(layout));
     let log = Log {
         hard_state,
         entries,
-        wal,
-    };
-    let state = State::over(state_config(options, member), new_store(layout, identity));
-    let mut booted = assemble(state, log, identity, options)?;
-    booted.prepare = prepare;
-    Ok(booted)
-}
-
-/// Creates a new member of a running cluster.
-fn join<W: Waiter>(
-    view: &dyn DiskView,
-    layout: &Layout,
-    identity: Identity,
-    options: &Options,
-) -> Result<Booted<W>, BootError> {
-    refuse_foreign_database(view, layout)?;
-    let mut prepare = prepare_directories(layout);
-    let metadata = Metadata {
-        member: identity.member,
-        cluster: identity.cluster,
-    };
-    let wal = tenet_wal::create_with(&layout.wal, metadata, options.wal, &mut prepare);
-    let log = Log {
-        hard_state: HardState::default(),
-        entries: Vec::new(),
-        wal,
+        wal: wal.with_options(options.wal),
     };
     let config = state_config(options, identity.member);
     let state = State::over(config, new_store(layout, identity));
@@ -410,21 +270,12 @@ fn restart<W: Waiter>(
 ) -> Result<Booted<W>, BootError> {
     let found = tenet_store::open(view, &layout.store)?;
     let manifest = found.store.as_ref().map(|store| &store.manifest);
-    let cut = manifest.map(|manifest| (manifest.cut.applied, manifest.cut.term));
-    let received = manifest.is_some_and(|manifest| manifest.received);
-    let mut opened = open_log(view, layout, cut, received, options.wal)?;
+    let mut opened = open_log_of(view, layout, manifest, options.wal)?;
     let side_bytes = manifest.map_or(0, Manifest::side_bytes);
-    let member = opened.metadata.member;
-    let identity = Identity {
-        cluster: opened.metadata.cluster,
-        member,
-    };
-    let config = state_config(options, member);
+    let identity = Identity::from(opened.metadata);
+    let config = state_config(options, identity.member);
     let state = match found.store {
-        Some(store) => {
-            refuse_other_member(layout, identity, &store)?;
-            State::recover(config, view, store)?
-        }
+        Some(store) => State::recover(config, view, store)?,
         None => State::over(config, new_store(layout, identity)),
     };
     let (index, term) = state.applied();
@@ -439,18 +290,22 @@ fn restart<W: Waiter>(
         opened.hard_state = opened.writer.hard_state();
         opened.entries.clear();
     }
-    if options.force_new_cluster {
-        let message = remove_other_members(&mut opened, &state, member);
-        opened.report.push(message.ok_or(BootError::NothingToKeep)?);
-    }
+    let forced_out = match options.force_new_cluster {
+        true => force_once(view, layout, &mut opened, &state)?,
+        false => Vec::new(),
+    };
     let log = Log {
         hard_state: opened.hard_state,
         entries: opened.entries,
         wal: opened.writer,
     };
     let mut booted = assemble(state, log, identity, options)?;
+    booted.forced_out = forced_out;
     if has_database(view, layout)? {
         booted.prepare = set_database_aside(layout);
+    } else if view.list(&layout.store)?.is_none() {
+        booted.prepare = create_member_dir(layout);
+        booted.prepare.extend(create_store_dir(layout));
     }
     booted.prepare.append(&mut opened.repair);
     // The previous process may have exited before it synced the directory, so its entries may be
@@ -476,26 +331,6 @@ fn restart<W: Waiter>(
     Ok(booted)
 }
 
-/// Opens the log from the cut of the store. If the store was received as a snapshot, or read from
-/// etcd's database, the log may end before that; then it is opened from its own newest snapshot
-/// record.
-pub(crate) fn open_log(
-    view: &dyn DiskView,
-    layout: &Layout,
-    cut: Option<(Index, Term)>,
-    received: bool,
-    options: tenet_wal::Options,
-) -> Result<tenet_wal::Opened, BootError> {
-    match tenet_wal::open_with(view, &layout.wal, cut, options) {
-        Err(WalError::EndsBefore { .. } | WalError::TermMismatch { .. }) if received => {
-            let start = tenet_wal::read(view, &layout.wal, tenet_wal::From::Newest)?.start;
-            let floor = Some((start.index, start.term));
-            Ok(tenet_wal::open_with(view, &layout.wal, floor, options)?)
-        }
-        opened => Ok(opened?),
-    }
-}
-
 /// Creates the keeper. `ballasts` are the lengths of the ballast files of the store and of the WAL,
 /// `side_bytes` is the length of the files that a flush writes beside the segments.
 pub(crate) fn new_keeper(
@@ -518,23 +353,6 @@ pub(crate) fn new_keeper(
 
 pub(crate) fn new_store(layout: &Layout, identity: Identity) -> Store {
     Store::new(layout.store.clone(), identity.cluster, identity.member)
-}
-
-pub(crate) fn refuse_other_member(
-    layout: &Layout,
-    identity: Identity,
-    store: &Opened,
-) -> Result<(), BootError> {
-    let Identity { cluster, member } = identity;
-    let manifest = &store.manifest;
-    if (manifest.cluster, manifest.member) == (cluster, member) {
-        return Ok(());
-    }
-    Err(BootError::OtherMember {
-        path: layout.member.clone(),
-        log: member,
-        store: manifest.member,
-    })
 }
 
 /// The log after the applied index of the state.
@@ -620,6 +438,7 @@ fn assemble<W: Waiter>(
         prepare: Vec::new(),
         identity,
         is_newcomer,
+        forced_out: Vec::new(),
         consensus: if is_newcomer {
             consensus.holding_back()
         } else {
@@ -700,35 +519,5 @@ pub(crate) fn state_config(options: &Options, member: MemberId) -> tenet_state::
         min_lease_ttl_s: (ticks * options.tick_ms).div_ceil(1_000) as i64,
         quota_bytes: options.limits.quota_bytes,
         learners_max: options.learners_max,
-    }
-}
-
-/// Creates the directories. The store comes before the log, since a log without a store is taken
-/// for etcd's.
-pub(crate) fn prepare_directories(layout: &Layout) -> Vec<DiskOp> {
-    let mut ops = vec![
-        DiskOp::CreateDir {
-            path: layout.member.clone(),
-        },
-        DiskOp::CreateDir {
-            path: layout.store.clone(),
-        },
-        DiskOp::SyncDir {
-            path: layout.member.clone(),
-        },
-        DiskOp::SyncDir {
-            path: layout.member.parent(),
-        },
-    ];
-    ops.extend(leave_note(layout));
-    ops
-}
-
-fn refuse_foreign_database(view: &dyn DiskView, layout: &Layout) -> Result<(), BootError> {
-    match has_database(view, layout)? {
-        false => Ok(()),
-        true => Err(BootError::ForeignDatabase {
-            path: layout.note.clone(),
-        }),
     }
 }

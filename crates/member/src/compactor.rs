@@ -1,7 +1,7 @@
 //! Automatic compaction by time or by number of revisions, as in etcd.
 //!
-//! Only the leader proposes compactions. A proposal that is lost with its leader is repeated at the
-//! next interval. The time comes in by message and counts from the first one, so the first
+//! Only the leader proposes compactions. A compaction that was rejected or lost is requested again
+//! until it is applied. The time comes in by message and counts from the first one, so the first
 //! compaction by time is a whole period after the start.
 //!
 //! In periodic mode, the interval is the period or an hour, whichever is less. The current revision
@@ -25,6 +25,8 @@ const HOUR_MS: u64 = 60 * 60 * 1_000;
 const BY_NUMBER_MS: u64 = 5 * 60 * 1_000;
 /// Revisions recorded per interval.
 const NOTES: u64 = 10;
+/// Time after which a compaction that was not applied is requested again.
+const RETRY_MS: u64 = 10_000;
 
 /// Determines when and at which revision to compact.
 #[derive(Debug)]
@@ -37,6 +39,8 @@ pub struct Compactor {
     due_ms: u64,
     /// The revision of the last compaction.
     last: i64,
+    /// When it is requested again, unless it was applied.
+    retry_ms: u64,
 }
 
 impl Compactor {
@@ -49,6 +53,7 @@ impl Compactor {
             notes: VecDeque::new(),
             due_ms: 0,
             last: 0,
+            retry_ms: 0,
         }
     }
 
@@ -83,7 +88,18 @@ impl Compactor {
         }
         self.last = at;
         self.due_ms = now_ms + self.interval_ms();
+        self.retry_ms = now_ms + RETRY_MS;
         Some(at)
+    }
+
+    /// Returns the revision of the last compaction again, if the store is only `compacted` up to an
+    /// earlier one after a while.
+    pub fn retry(&mut self, now_ms: u64, compacted: i64, leads: bool) -> Option<i64> {
+        if !leads || compacted >= self.last || now_ms < self.retry_ms {
+            return None;
+        }
+        self.retry_ms = now_ms + RETRY_MS;
+        Some(self.last)
     }
 
     fn first_ms(&self) -> u64 {
@@ -178,6 +194,18 @@ mod tests {
                 (15 * MINUTE_MS, 801)
             ]
         );
+    }
+
+    #[test]
+    fn a_compaction_is_requested_again_until_it_is_applied() {
+        let mut compactor = Compactor::new(Retention::Revisions(5));
+        compactor.tick(0, 50, true);
+        assert_eq!(compactor.tick(BY_NUMBER_MS, 50, true), Some(45));
+        let mut after = |ms, compacted| compactor.retry(BY_NUMBER_MS + ms, compacted, true);
+        assert_eq!(after(RETRY_MS - 1, 0), None);
+        assert_eq!(after(RETRY_MS, 0), Some(45));
+        assert_eq!(after(RETRY_MS + 1, 0), None);
+        assert_eq!(after(2 * RETRY_MS, 45), None);
     }
 
     #[test]

@@ -11,7 +11,9 @@
 //!   database another name and puts a note in its place, so that etcd does not continue an old
 //!   state on a newer log.
 
-use crate::boot::{BootError, Layout, Options, new_keeper, new_store, open_log, state_config};
+use crate::boot::{Options, new_keeper, new_store, state_config};
+use crate::boot_error::BootError;
+use crate::directory::{Layout, check_same_member, newest_position, open_log};
 use crate::identity::Identity;
 use crate::keeper::StoreJob;
 use crate::restored::NewDirectory;
@@ -19,7 +21,7 @@ use crate::snapshot::{TakeInError, take_in};
 use bytes::Bytes;
 use std::sync::Arc;
 use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath, FileReader, Scratch};
-use tenet_base::{Index, Term};
+use tenet_base::{Index, MemberId, Term};
 use tenet_bolt::{Content, Db, Source, SourceError};
 use tenet_proto::raftpb::ConfState;
 use tenet_state::{Import, State};
@@ -62,12 +64,12 @@ impl EtcdDirectory {
             return Ok(None);
         }
         let log = tenet_wal::outline(view, &layout.wal)?;
-        let in_log = log.positions.last().map_or(Index::ZERO, |last| last.index);
+        let in_log = newest_position(&log.positions);
         let mut database = layout.note.clone();
         let mut applied = applied_in(view, &database)?;
         if applied.0 < in_log {
             // etcd was killed between receiving a snapshot and moving it to its place.
-            let received = layout.snap.join(&format!("{:016x}.snap.db", in_log.get()));
+            let received = received_database(&layout, in_log);
             if view.len(&received)?.is_none() {
                 return Err(BootError::DatabaseBehindLog {
                     database,
@@ -79,12 +81,16 @@ impl EtcdDirectory {
             database = received;
         }
         // What is wrong with the log is found before anything is written.
-        open_log(view, &layout, Some(applied), true, options.wal)?;
+        let member = log.metadata.member;
+        if !knows_member(view, &database, member)? {
+            return Err(BootError::DatabaseOfOtherCluster {
+                database,
+                log: member,
+            });
+        }
+        open_log(view, &layout, applied, true, options.wal)?;
         Ok(Some(EtcdDirectory {
-            identity: Identity {
-                cluster: log.metadata.cluster,
-                member: log.metadata.member,
-            },
+            identity: log.metadata.into(),
             database_bytes: view.len(&database)?.unwrap_or(0),
             database,
             applied: applied.0,
@@ -158,8 +164,43 @@ pub(crate) fn is_etcds(
     let Ok(applied) = applied_in(view, &layout.note) else {
         return Ok(false);
     };
+    let continues = |log: tenet_wal::Opened| check_same_member(layout, log.metadata, &manifest);
     let is_ahead = applied.0 > manifest.cut.applied;
-    Ok(is_ahead && open_log(view, layout, Some(applied), false, options).is_ok())
+    Ok(is_ahead
+        && open_log(view, layout, applied, false, options)
+            .and_then(continues)
+            .is_ok())
+}
+
+/// Whether etcd's database beside a store is left from a takeover or a migration that was cut short
+/// at its end. Any other was put there by somebody, who expects it to be served.
+pub(crate) fn is_source_of(
+    view: &dyn DiskView,
+    layout: &Layout,
+    manifest: &Manifest,
+    log: &tenet_wal::Opened,
+) -> Result<bool, DiskError> {
+    let received = received_database(layout, newest_position(&log.positions));
+    let source = match manifest.received && view.len(&received)?.is_some() {
+        true => vec![&layout.note, &received],
+        false => vec![&layout.note],
+    };
+    let cut = (manifest.cut.applied, manifest.cut.term);
+    Ok(source.into_iter().any(|path| {
+        applied_in(view, path).is_ok_and(|applied| applied == cut)
+            && knows_member(view, path, manifest.member).is_ok_and(|knows| knows)
+    }))
+}
+
+/// Where etcd keeps a snapshot that it has received, until it moves it to the place of its database.
+fn received_database(layout: &Layout, index: Index) -> FilePath {
+    layout.snap.join(&format!("{:016x}.snap.db", index.get()))
+}
+
+/// Whether a file that begins with these bytes is the note in the place of etcd's database.
+#[must_use]
+pub fn is_note(head: &[u8]) -> bool {
+    head.starts_with(NOTE_HEAD.as_bytes())
 }
 
 /// Whether a database is at the path of etcd's, and not our note.
@@ -232,13 +273,37 @@ fn write_note(path: &FilePath) -> [DiskOp; 2] {
     ]
 }
 
-/// The last entry in a database.
-fn applied_in(view: &dyn DiskView, path: &FilePath) -> Result<(Index, Term), BootError> {
+fn open_database(view: &dyn DiskView, path: &FilePath) -> Result<Db<DatabaseFile>, BootError> {
     let file = DatabaseFile {
         len_bytes: view.len(path)?.unwrap_or(0),
         reader: view.open(path)?,
     };
-    let meta = read_meta(file).map_err(|error| unusable(path, error))?;
+    Db::open(file).map_err(|error| unusable(path, error.into()))
+}
+
+/// Whether a database lists `member` as a present or removed one, or lists nobody yet.
+fn knows_member(view: &dyn DiskView, path: &FilePath, member: MemberId) -> Result<bool, BootError> {
+    let db = open_database(view, path)?;
+    let ids = member_ids(&db).map_err(|error| unusable(path, error))?;
+    Ok(ids.is_empty() || ids.contains(&member.to_string().into()))
+}
+
+fn member_ids(db: &Db<DatabaseFile>) -> Result<Vec<Bytes>, TakeInError> {
+    let mut ids = Vec::new();
+    for name in [&b"members"[..], b"members_removed"] {
+        if let Some(entries) = db.bucket(name)? {
+            for entry in db.walk(&entries) {
+                ids.push(entry?.key);
+            }
+        }
+    }
+    Ok(ids)
+}
+
+/// The last entry in a database.
+fn applied_in(view: &dyn DiskView, path: &FilePath) -> Result<(Index, Term), BootError> {
+    let db = open_database(view, path)?;
+    let meta = read_meta(&db).map_err(|error| unusable(path, error))?;
     let (index, term) = meta;
     if index > 0 && term == 0 {
         return Err(BootError::DatabaseTooOld { path: path.clone() });
@@ -247,8 +312,7 @@ fn applied_in(view: &dyn DiskView, path: &FilePath) -> Result<(Index, Term), Boo
 }
 
 /// Reads `consistent_index` and `term`; zero if they are missing, as in a database without an entry.
-fn read_meta(file: DatabaseFile) -> Result<(u64, u64), TakeInError> {
-    let db = Db::open(file)?;
+fn read_meta(db: &Db<DatabaseFile>) -> Result<(u64, u64), TakeInError> {
     let mut meta = (0, 0);
     let Some(entries) = db.bucket(b"meta")? else {
         return Ok(meta);

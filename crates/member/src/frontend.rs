@@ -76,6 +76,16 @@ pub enum Write {
 }
 
 impl Write {
+    /// The bytes that the quota charges it with.
+    fn cost(&self) -> usize {
+        match self {
+            Write::Put(put) => put_cost(put),
+            Write::Txn(txn) => txn_cost(txn),
+            Write::LeaseGrant(_) => lease_grant_cost(),
+            _ => 0,
+        }
+    }
+
     /// Its name, for the log.
     #[must_use]
     pub fn name(&self) -> &'static str {
@@ -200,11 +210,13 @@ impl Frontend {
         if self.progress.is_stuck() {
             return Err(ApiError::Corrupt);
         }
+        // As in etcd, the quota is checked before the request.
+        if (self.progress.is_space_low() && write.cost() > 0) || self.exceeds_quota(&write) {
+            return Err(ApiError::NoSpace);
+        }
         let mut request = InternalRaftRequest::default();
         match write {
-            // As in etcd, the quota is checked before the request.
             Write::Put(put) => {
-                self.check_space(|| put_cost(&put))?;
                 check_put(&put)?;
                 request.put = Some(put);
             }
@@ -213,13 +225,11 @@ impl Frontend {
                 request.delete_range = Some(Box::new(delete));
             }
             Write::Txn(txn) => {
-                self.check_space(|| txn_cost(&txn))?;
                 check_txn(&txn, self.limits.txn_ops_max)?;
                 request.txn = Some(Box::new(txn));
             }
             Write::Compact(compaction) => request.compaction = Some(Box::new(compaction)),
             Write::LeaseGrant(mut grant) => {
-                self.check_space(lease_grant_cost)?;
                 while grant.id == 0 {
                     grant.id = (self.ids.next() & i64::MAX as u64) as i64;
                 }
@@ -233,24 +243,20 @@ impl Frontend {
         self.admit(request, who)
     }
 
-    /// Rejects a write that would exceed the quota, and any write while disk space is low, except
-    /// one that takes no space. Space of compacted revisions does not count: it is freed in the
-    /// background.
-    fn check_space(&self, cost: impl FnOnce() -> usize) -> Result<(), ApiError> {
+    /// Whether a write would exceed the quota, by the newest published view.
+    fn exceeds_quota(&self, write: &Write) -> bool {
         let quota = Quota::from_config(self.limits.quota_bytes);
         let used = self.views.load().size().db_in_use_bytes as i64;
-        if self.progress.is_space_low() {
-            return match cost() {
-                0 => Ok(()),
-                _ => Err(ApiError::NoSpace),
-            };
-        }
         // Far from the quota the exact cost need not be computed.
-        if quota.admits(used, 2 * self.limits.request_bytes_max) || quota.admits(used, cost()) {
-            Ok(())
-        } else {
-            Err(ApiError::NoSpace)
-        }
+        !quota.admits(used, 2 * self.limits.request_bytes_max) && !quota.admits(used, write.cost())
+    }
+
+    /// Whether a write would be rejected for the quota, and so raise the alarm. The view may be of
+    /// the past, or count compacted revisions: the caller should let it catch up before
+    /// [`Frontend::prepare`].
+    #[inline]
+    pub fn would_raise_quota_alarm(&self, write: &Write) -> bool {
+        self.exceeds_quota(write) && !self.has_space_alarm()
     }
 
     /// Whether the NOSPACE alarm of this member is active.

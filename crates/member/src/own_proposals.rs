@@ -4,6 +4,10 @@
 //! They have no waiters. A proposal that is lost with its leader is repeated when the next term
 //! begins. The attributes may also be lost on the way to the leader, so they are repeated until
 //! they are applied.
+//!
+//! A member that catches up applies the past, in which the quota may have been exceeded. That must
+//! not raise an alarm now. So unless the entry is of its own client, the member sends a request
+//! without effect through the log, and decides when that is applied: then its state is current.
 
 use crate::compactor::{Compactor, Retention};
 use crate::identity::RequestIds;
@@ -17,12 +21,21 @@ use tenet_proto::membershippb::{
     Attributes, ClusterMemberAttrSetRequest, ClusterVersionSetRequest,
 };
 use tenet_proto::prost::Message as _;
-use tenet_state::Applied;
+use tenet_state::State;
 
 /// Time from the first known leader until the attributes are proposed.
 const PUBLISH_WAIT_MS: u64 = 300;
-/// Time after which they are proposed again if they were not applied.
-const PUBLISH_RETRY_MS: u64 = 7_000;
+/// Time after which a proposal is repeated if it was not applied.
+const RETRY_MS: u64 = 7_000;
+
+/// A suspicion that the store exceeds its quota.
+#[derive(Debug, Default)]
+struct QuotaCheck {
+    /// The id of the last request that was sent through the log.
+    probe: Option<u64>,
+    /// When the next is sent, since that one may be lost.
+    due_ms: u64,
+}
 
 /// The state of the proposals that a member makes for itself.
 #[derive(Debug)]
@@ -37,6 +50,7 @@ pub struct OwnProposals {
     /// When the attributes are proposed next.
     publish_ms: Option<u64>,
     alarm_proposed: bool,
+    quota_check: Option<QuotaCheck>,
     compactor: Option<Compactor>,
 }
 
@@ -57,6 +71,7 @@ impl OwnProposals {
             publication: None,
             publish_ms: None,
             alarm_proposed: false,
+            quota_check: None,
             compactor: auto_compaction.map(Compactor::new),
         }
     }
@@ -70,7 +85,7 @@ impl OwnProposals {
     ) {
         if !progress.is_published() && progress.leader().is_some() {
             let wait_ms = match self.publication {
-                Some(_) => PUBLISH_RETRY_MS,
+                Some(_) => RETRY_MS,
                 // Usually the first entry of a term triggers the proposal before that. But it may
                 // be covered by a snapshot.
                 None => PUBLISH_WAIT_MS,
@@ -88,12 +103,46 @@ impl OwnProposals {
     pub(crate) fn due_compaction(
         &mut self,
         now_ms: u64,
-        revision: Revision,
+        state: &State,
         progress: &Progress,
     ) -> Option<Revision> {
+        let compactor = self.compactor.as_mut()?;
         let leads = progress.leader() == Some(self.member);
-        let due = self.compactor.as_mut()?.tick(now_ms, revision.get(), leads);
-        due.map(Revision)
+        let compacted = state.views().load().compact_revision();
+        let due = compactor.tick(now_ms, state.revision().get(), leads);
+        let again = || compactor.retry(now_ms, compacted.map_or(0, Revision::get), leads);
+        due.or_else(again).map(Revision)
+    }
+
+    /// Notes that an entry was applied although the store had no room for it. `is_own` says that a
+    /// client of this member waits for it, so that it is of the present.
+    pub(crate) fn exceeded_quota<W>(&mut self, is_own: bool, inputs: &mut Vec<Input<W>>) {
+        match is_own {
+            true => self.raise(AlarmType::Nospace, inputs),
+            false => drop(self.quota_check.get_or_insert_default()),
+        }
+    }
+
+    /// Sends a request through the log if the quota is in doubt, and that is due at `now_ms`.
+    pub(crate) fn check_quota<W>(
+        &mut self,
+        now_ms: u64,
+        state: &State,
+        inputs: &mut Vec<Input<W>>,
+    ) {
+        self.quota_check.take_if(|_| has_space_alarm(state));
+        if self
+            .quota_check
+            .as_ref()
+            .is_some_and(|check| check.due_ms <= now_ms)
+        {
+            let (id, input) = self.propose_alarm(AlarmAction::Get, AlarmType::Nospace);
+            self.quota_check = Some(QuotaCheck {
+                probe: Some(id),
+                due_ms: now_ms + RETRY_MS,
+            });
+            inputs.push(input);
+        }
     }
 
     /// Repeats lost proposals after the first entry of a term was applied.
@@ -133,38 +182,43 @@ impl OwnProposals {
     pub(crate) fn applied<W>(
         &mut self,
         request: &InternalRaftRequest,
-        applied: &Applied,
+        state: &State,
         progress: &Progress,
         inputs: &mut Vec<Input<W>>,
     ) {
-        let own = self.publication.is_some()
-            && request.header.as_ref().map(|header| header.id) == self.publication;
-        if own && request.cluster_member_attr_set.is_some() {
+        let is = |own: Option<u64>| {
+            own.is_some() && request.header.as_ref().map(|header| header.id) == own
+        };
+        if request.cluster_member_attr_set.is_some() && is(self.publication) {
             progress.set_published();
         }
-        if applied.wants_alarm {
-            self.raise(AlarmType::Nospace, inputs);
+        if request.alarm.is_none() {
+            return;
         }
-        if request.alarm.is_some() {
-            self.alarm_proposed = false;
+        self.alarm_proposed = false;
+        let is_current = self.quota_check.take_if(|check| is(check.probe)).is_some();
+        if is_current && !state.has_room_for(1) && !has_space_alarm(state) {
+            self.raise(AlarmType::Nospace, inputs);
         }
     }
 
     /// Proposes an alarm of this member, unless another is under way. The caller retries until the
     /// alarm is active.
     pub(crate) fn raise<W>(&mut self, alarm: AlarmType, inputs: &mut Vec<Input<W>>) {
-        if std::mem::replace(&mut self.alarm_proposed, true) {
-            return;
+        if !std::mem::replace(&mut self.alarm_proposed, true) {
+            inputs.push(self.propose_alarm(AlarmAction::Activate, alarm).1);
         }
-        let request = InternalRaftRequest {
+    }
+
+    fn propose_alarm<W>(&self, action: AlarmAction, alarm: AlarmType) -> (u64, Input<W>) {
+        self.propose(InternalRaftRequest {
             alarm: Some(Box::new(AlarmRequest {
-                action: AlarmAction::Activate.into(),
+                action: action.into(),
                 member_id: self.member.get(),
                 alarm: alarm.into(),
             })),
             ..InternalRaftRequest::default()
-        };
-        inputs.push(self.propose(request).1);
+        })
     }
 
     fn propose<W>(&self, mut request: InternalRaftRequest) -> (u64, Input<W>) {
@@ -173,4 +227,11 @@ impl OwnProposals {
         request.header = Some(header);
         (id, Input::ProposeOwn(request.encode_to_vec().into()))
     }
+}
+
+/// Whether any member has raised NOSPACE.
+fn has_space_alarm(state: &State) -> bool {
+    let view = state.views().load();
+    let mut alarms = view.cluster.alarms.iter();
+    alarms.any(|alarm| alarm.alarm() == AlarmType::Nospace)
 }

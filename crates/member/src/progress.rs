@@ -30,6 +30,8 @@ pub struct Progress {
     stuck: AtomicBool,
     /// A snapshot of the leader is being installed.
     installing: AtomicBool,
+    /// The size of the store still counts revisions that were compacted.
+    compacting: AtomicBool,
     /// A reader found a damaged value, and the applier has not handled it yet.
     damage_seen: AtomicBool,
     /// Bytes per second that a rewrite may read and write.
@@ -98,6 +100,11 @@ impl Progress {
     /// Whether a snapshot of the leader is being installed.
     pub fn is_installing(&self) -> bool {
         self.installing.load(Ordering::Relaxed)
+    }
+
+    /// Whether the size of the store still counts revisions that were compacted.
+    pub fn is_compacting(&self) -> bool {
+        self.compacting.load(Ordering::Acquire)
     }
 
     /// Whether the file system has so little space left that writes are rejected.
@@ -181,6 +188,10 @@ impl Progress {
 
     pub(crate) fn take_damage_seen(&self) -> bool {
         self.damage_seen.load(Ordering::Acquire) && self.damage_seen.swap(false, Ordering::AcqRel)
+    }
+
+    pub(crate) fn set_compacting(&self, compacting: bool) {
+        self.compacting.store(compacting, Ordering::Release);
     }
 
     pub(crate) fn set_installing(&self, installing: bool) {

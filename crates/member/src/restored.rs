@@ -6,17 +6,19 @@
 //! a log.
 
 use crate::boot::{
-    BootError, Founder, Layout, founding_conf_state, founding_entries, founding_identity,
-    new_keeper, new_store, prepare_directories,
+    Founder, founding_conf_state, founding_entries, founding_identity, new_keeper, new_store,
 };
+use crate::boot_error::BootError;
+use crate::directory::{Layout, create_member_dir, create_store_dir};
 use crate::identity::Identity;
 use crate::keeper::{Keeper, StoreJob};
+use crate::space::first_segment;
 use std::sync::Arc;
-use tenet_base::disk::DiskOp;
+use tenet_base::disk::{DiskOp, DiskView};
 use tenet_base::{Index, Term};
 use tenet_state::{InitialCluster, Member, State, bootstrap_member_id};
 use tenet_store::Store;
-use tenet_wal::{Metadata, Position};
+use tenet_wal::Position;
 
 /// The cluster that a snapshot is restored into.
 #[derive(Debug)]
@@ -87,7 +89,7 @@ impl NewCluster {
     /// # Panics
     /// If the applied index or term of the state does not match the log.
     #[must_use]
-    pub fn directory(&self, state: &mut State, wal: tenet_wal::Options) -> NewDirectory {
+    pub fn directory(&self, state: &mut State, view: &dyn DiskView) -> NewDirectory {
         let (applied, term) = state.applied();
         let id_of = |founder: &Founder| bootstrap_member_id(&founder.peer_urls, &self.token);
         let (mut hard_state, entries) = founding_entries(&self.founders, id_of);
@@ -100,10 +102,8 @@ impl NewCluster {
         let conf_state = state.conf_state().clone();
         hard_state.vote = conf_state.voters.first().copied().unwrap_or(0);
         let layout = Layout::new();
-        let metadata = Metadata {
-            member: self.identity.member,
-            cluster: self.identity.cluster,
-        };
+        let wal = first_segment(view, &layout, tenet_wal::Options::default());
+        let metadata = self.identity.into();
         let mut log = Vec::new();
         let mut writer =
             tenet_wal::create_founded(&layout.wal, metadata, wal, &hard_state, &entries, &mut log);
@@ -114,7 +114,7 @@ impl NewCluster {
         };
         writer.save_position(&position, &mut log);
         NewDirectory {
-            prepare: prepare_directories(&layout),
+            prepare: [create_member_dir(&layout), create_store_dir(&layout)].concat(),
             keeper: new_keeper(&layout, Arc::default(), [0, 0], 0),
             flush: StoreJob::flush(state, true),
             log,

@@ -12,7 +12,8 @@
 //!
 //! The amount of free space is an input; this module does not query it.
 
-use tenet_base::disk::{DiskOp, DiskSpace, FilePath};
+use crate::directory::Layout;
+use tenet_base::disk::{DiskOp, DiskSpace, DiskView, FilePath};
 use tenet_base::limits::{
     BALLAST_BYTES, SPACE_LOOK_MS, SPACE_LOOK_MS_MIN, SPACE_PARTS_MIN, SPACE_RESERVE_BYTES,
     SPACE_TAKEN_PER_MS_MAX, STORE_FLUSH_BYTES, WAL_SEGMENT_BYTES,
@@ -164,6 +165,20 @@ impl Space {
 pub fn spare_bytes(store: DiskSpace) -> u64 {
     let (reserve, ballast_bytes) = reserve_and_ballast(store, FLUSH_BYTES);
     store.free_bytes.saturating_sub(reserve + ballast_bytes)
+}
+
+/// The size of the first segment of a new log. On a small file system the usual one would leave no
+/// room for the reserve, and the first write would be rejected.
+pub(crate) fn first_segment(
+    view: &dyn DiskView,
+    layout: &Layout,
+    usual: tenet_wal::Options,
+) -> tenet_wal::Options {
+    let room = view.space(&layout.wal).ok();
+    let known = room.filter(|room| room.capacity_bytes > 0);
+    known.map_or(usual, |room| tenet_wal::Options {
+        segment_bytes: part(room, usual.segment_bytes),
+    })
 }
 
 /// Their sizes on the file system of the store. Each has room for a flush.

@@ -6,9 +6,9 @@
 //!
 //! etcd 3.5 and 3.6 also need the members in a `.snap` file.
 
-use crate::boot::{BootError, Layout, open_log, refuse_other_member};
+use crate::boot_error::BootError;
+use crate::directory::{Layout, open_log_of};
 use crate::etcd_directory::{KEPT_DATABASE, has_database};
-use crate::identity::Identity;
 use crate::snapshot::{SnapshotError, SnapshotFile};
 use crate::v2_store;
 use tenet_base::disk::{DiskOp, DiskView, FilePath};
@@ -76,16 +76,9 @@ pub fn migrate(
             },
         );
     };
-    let (cut, received) = (store.manifest.cut, store.manifest.received);
-    let from = Some((cut.applied, cut.term));
-    let mut log = open_log(view, &layout, from, received, wal)?;
-    let identity = Identity {
-        cluster: log.metadata.cluster,
-        member: log.metadata.member,
-    };
-    refuse_other_member(&layout, identity, &store)?;
+    let mut log = open_log_of(view, &layout, Some(&store.manifest), wal)?;
     let config = Config {
-        member: identity.member,
+        member: log.metadata.member,
         min_lease_ttl_s: 0,
         quota_bytes: 0,
         learners_max: limits::LEARNERS_MAX,
@@ -173,6 +166,7 @@ fn switch(layout: &Layout, database: &FilePath) -> Vec<DiskOp> {
         },
         remove(&layout.snap.join(KEPT_DATABASE)),
         remove(&layout.ballast),
+        remove(&layout.forced),
         remove(&layout.log_ballast),
         sync(&layout.store.parent()),
     ]

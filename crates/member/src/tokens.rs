@@ -109,6 +109,14 @@ impl Tokens {
         self.newest.fetch_max(index.get(), Ordering::Relaxed);
     }
 
+    /// Ends a token whose user has logged out.
+    pub fn forget(&self, text: &str) {
+        if let Some((token, index)) = self.find(text.as_bytes()).zip(index_of(text.as_bytes())) {
+            token.has_ended.store(true, Ordering::Relaxed);
+            self.by_index.write().remove(&index);
+        }
+    }
+
     /// Ends the tokens of a user that was deleted, or whose password has changed.
     pub(crate) fn forget_user(&self, user: &str) {
         self.end(|token| &*token.user == user);

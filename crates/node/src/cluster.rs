@@ -52,11 +52,10 @@ impl ClusterService for LocalMember {
         call: &Call,
         request: pb::MemberPromoteRequest,
     ) -> impl Answer<pb::MemberPromoteResponse> {
-        let token = call.token().map(|token| token.text().to_vec());
-        let token = token.and_then(|token| String::from_utf8(token).ok());
-        self.node
-            .member_promote(request, token)
-            .map_err(Status::from)
+        let promoted = self
+            .node
+            .member_promote(request, self.token_for_leader(call));
+        promoted.map_err(Status::from)
     }
 }
 

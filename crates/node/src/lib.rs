@@ -19,4 +19,6 @@ mod task;
 pub use auth::{AuthOptions, Authenticator};
 pub use auto_compaction::compact_when_due;
 pub use member::{Chunks, LocalMember, RemainingRange, Watches};
-pub use peers::{HashChecks, PeerSettings, PeerTls, Peers, check_at_start, check_founder, join};
+pub use peers::{
+    HashChecks, PeerSettings, PeerTls, Peers, check_at_start, check_forced_out, check_founder, join,
+};

@@ -60,6 +60,25 @@ impl OverviewService for LocalMember {
     ) -> Result<pb::CallerResponse, Status> {
         Ok(self.node.describe_caller(&self.user_of(call))?)
     }
+
+    async fn logout(
+        &self,
+        call: &Call,
+        _: pb::LogoutRequest,
+    ) -> Result<pb::LogoutResponse, Status> {
+        // Only a valid token reaches the log, so that a caller without one cannot fill it.
+        let valid = call
+            .token()
+            .filter(|token| self.node.find_token(token.text()).is_some());
+        if let Some(token) = valid {
+            self.node
+                .log_out(&String::from_utf8_lossy(token.text()))
+                .await?;
+        }
+        Ok(pb::LogoutResponse {
+            header: Some(self.node.header()),
+        })
+    }
 }
 
 impl LocalMember {

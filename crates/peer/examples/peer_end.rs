@@ -127,7 +127,7 @@ impl Handler for Printer {
 
     fn versions(&self) -> Versions {
         Versions {
-            server: "3.7.1".into(),
+            server: "3.7.5".into(),
             cluster: Some("3.7.0".into()),
             storage: "3.7.0".into(),
         }
@@ -308,7 +308,7 @@ async fn main() {
         local: MemberId(number(id)),
         cluster: ClusterId(number(cluster)),
         urls: vec![url.clone()],
-        server_version: "3.7.1",
+        server_version: "3.7.5",
         cluster_version_min: "3.0.0",
         dial_timeout: Duration::from_secs(2),
         tls: client_tls.clone(),

@@ -101,8 +101,8 @@ pub trait Handler: Send + Sync + 'static {
     fn versions(&self) -> Versions;
 
     /// The status and health of the member, if it tells them.
-    fn self_report(&self) -> Option<SelfReport> {
-        None
+    fn self_report(&self) -> ResponseFuture<Option<SelfReport>> {
+        Box::pin(async { None })
     }
 
     /// Promotes a learner, for a client with this auth token. Returns the members as a JSON list.

@@ -11,7 +11,9 @@ use tenet_member::{AuthInfo, IssuedToken, Write};
 use tenet_mvcc::View;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
-use tenet_proto::etcdserverpb::{InternalRaftRequest, RangeRequest, WatchRequest};
+use tenet_proto::etcdserverpb::{
+    InternalAuthenticateRequest, InternalRaftRequest, RangeRequest, WatchRequest,
+};
 use tenet_proto::tenetpb::CallerResponse;
 use tenet_state::Response;
 
@@ -175,11 +177,14 @@ impl Node {
             .unwrap_or_default();
         let held = roles.iter().filter_map(|role| auth.role(role));
         let limits = self.frontend().limits();
+        let is_root = auth.check_root(requester).is_ok();
+        let without_password = auth.users_without_password().filter(|_| is_root);
         Ok(CallerResponse {
             header: Some(self.header()),
             auth_enabled: auth.is_enabled(),
             user: requester.user.to_owned(),
-            is_root: auth.check_root(requester).is_ok(),
+            is_root,
+            users_without_password: without_password.map(str::to_owned).collect(),
             permissions: held.flat_map(|role| role.iter().cloned()).collect(),
             roles,
             txn_ops_max: limits.txn_ops_max as u64,
@@ -201,6 +206,23 @@ impl Node {
         let auth = &view.cluster.auth;
         let answer = auth.read(who.requester(auth)?, request, self.header());
         answer.unwrap_or(Err(ApiError::UnknownMethod))
+    }
+
+    /// Ends a simple token: here at once, and on the other members through the log.
+    ///
+    /// # Errors
+    /// If the others cannot be told. There it ends with its time to live.
+    pub async fn log_out(&self, token: &str) -> Result<(), ApiError> {
+        self.tokens().forget(token);
+        let request = InternalAuthenticateRequest {
+            simple_token: token.to_owned(),
+            ..InternalAuthenticateRequest::default()
+        };
+        let entry = InternalRaftRequest {
+            authenticate: Some(Box::new(request)),
+            ..InternalRaftRequest::default()
+        };
+        self.write_auth(entry, &AuthInfo::None).await.map(drop)
     }
 
     /// Changes users or roles, enables or disables authentication, or issues a token.

@@ -1,11 +1,12 @@
 //! Creates, checks and locks the data directory before a member starts.
 
-use crate::disk::{Roots, uninterrupted};
+use crate::disk::{RealDisk, Roots};
 use crate::restore::RestoreError;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use tenet_base::disk::{DiskError, FilePath};
 use tenet_member::BootError;
 
@@ -45,6 +46,12 @@ pub enum StartError {
         path: PathBuf,
         error: Box<RestoreError>,
     },
+    #[error(
+        "{usual} has the log of the data in member/store, but --wal-dir is {given}. Nothing was \
+         changed. Start without the flag, or move the files of the log there. If both have a log, \
+         remove the one with the older files"
+    )]
+    HiddenLog { usual: PathBuf, given: PathBuf },
     #[error(transparent)]
     Boot(#[from] BootError),
     #[error(transparent)]
@@ -53,19 +60,40 @@ pub enum StartError {
     Thread(io::Error),
 }
 
-/// Whether a data directory has a WAL. Then the flags for a new cluster are ignored.
-#[must_use]
-pub fn has_log(data_dir: &Path, wal_dir: Option<&Path>) -> bool {
-    let dir = wal_dir.map_or_else(|| data_dir.join("member/wal"), Path::to_owned);
-    let Ok(names) = uninterrupted(|| fs::read_dir(&dir)) else {
-        return false;
+/// Whether a member has run in a data directory. Then the flags for a new cluster are ignored.
+///
+/// # Errors
+/// If it has data, but its log is not where the flags say.
+pub fn is_initialized(data_dir: &Path, wal_dir: Option<&Path>) -> Result<bool, StartError> {
+    let roots = Roots {
+        data_dir: data_dir.to_owned(),
+        wal_dir: wal_dir.map(Path::to_owned),
     };
-    names
-        .flatten()
-        .any(|entry| entry.file_name().as_encoded_bytes().ends_with(b".wal"))
+    reject_hidden_log(&roots)?;
+    match tenet_member::is_initialized(&RealDisk::new(roots, Arc::default(), false)) {
+        // The start reports that, with etcd's text.
+        Err(BootError::Disk(_) | BootError::Wal(_)) => Ok(false),
+        found => Ok(found?),
+    }
 }
 
-/// Creates the directories if they are missing, and checks that they are writable.
+/// Rejects a `--wal-dir` while the data directory has a log of its own. If both were used, a start
+/// without the flag would go back to the older one, and nothing would show the loss.
+pub(crate) fn reject_hidden_log(roots: &Roots) -> Result<(), StartError> {
+    let Some(given) = roots.wal_dir.clone() else {
+        return Ok(());
+    };
+    let usual = roots.data_dir.join("member/wal");
+    let identity = |dir: &Path| fs::metadata(dir).map(|dir| (dir.dev(), dir.ino())).ok();
+    let is_segment = |file: fs::DirEntry| file.path().extension().is_some_and(|end| end == "wal");
+    let has_log = fs::read_dir(&usual).is_ok_and(|files| files.flatten().any(is_segment));
+    match has_log && identity(&usual) != identity(&given) {
+        true => Err(StartError::HiddenLog { usual, given }),
+        false => Ok(()),
+    }
+}
+
+/// Creates the data directory if it is missing, and checks that it is writable.
 ///
 /// # Errors
 /// With etcd's texts.
@@ -78,16 +106,20 @@ pub(crate) fn prepare(roots: &Roots) -> Result<(), StartError> {
         what: "data",
         path: roots.data_dir.clone(),
         error,
-    })?;
-    if let Some(wal_dir) = &roots.wal_dir {
-        let made = make_private(wal_dir).and_then(|()| touch(wal_dir));
-        made.map_err(|error| StartError::Write {
-            what: "WAL",
-            path: wal_dir.clone(),
-            error,
-        })?;
-    }
-    Ok(())
+    })
+}
+
+/// The same for the directory of `--wal-dir`.
+pub(crate) fn prepare_log(roots: &Roots) -> Result<(), StartError> {
+    let Some(wal_dir) = &roots.wal_dir else {
+        return Ok(());
+    };
+    let made = make_private(wal_dir).and_then(|()| touch(wal_dir));
+    made.map_err(|error| StartError::Write {
+        what: "WAL",
+        path: wal_dir.clone(),
+        error,
+    })
 }
 
 fn make_private(path: &Path) -> io::Result<()> {
@@ -198,7 +230,6 @@ fn lock_exclusively(
 /// The list is consistent only within one `read`, so there is one; the rest of a longer list is
 /// ignored.
 fn holder_of(path: &Path) -> Option<u32> {
-    use std::os::unix::fs::MetadataExt;
     let inode = fs::metadata(path).ok()?.ino();
     let mut locks = vec![0; 64 * 1024];
     let len = File::open("/proc/locks").ok()?.read(&mut locks).ok()?;

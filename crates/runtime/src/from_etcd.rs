@@ -30,15 +30,19 @@ pub(crate) fn take_over(
     disk: &mut RealDisk,
     options: &Options,
 ) -> Result<(), StartError> {
-    // One that was killed has left its drafts. They only take space, so an error is harmless.
-    let remove_drafts = || drop(fs::remove_dir_all(roots.data_dir.join(DRAFTS_DIR)));
-    remove_drafts();
     let Some(directory) = EtcdDirectory::find(disk, options)? else {
         return Ok(());
     };
+    remove_drafts(roots);
     let taken = write_store(&directory, roots, disk, options);
-    remove_drafts();
+    remove_drafts(roots);
     taken
+}
+
+/// Removes the drafts of a takeover, also of one that was killed. They only take space, so an error is
+/// harmless.
+pub(crate) fn remove_drafts(roots: &Roots) {
+    let _ = fs::remove_dir_all(roots.data_dir.join(DRAFTS_DIR));
 }
 
 fn write_store(

@@ -43,13 +43,13 @@ mod to_etcd;
 mod waiter;
 mod write;
 
-pub use data_dir::{StartError, has_log};
+pub use data_dir::{StartError, is_initialized};
 pub use disk::{SnapshotSpace, StreamSteps, raise_descriptor_limit, remove_large_file};
 pub use metrics::{DiskMetrics, Metrics, ReadMetrics, Timer};
-pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, start};
+pub use node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node, Opened, open, start};
 pub use options::Options;
 pub use peers::{
-    ForwardError, InstallSnapshotError, OutgoingSnapshot, PeerTransport, ResponseFuture,
+    ForwardError, InstallSnapshotError, Matched, OutgoingSnapshot, PeerTransport, ResponseFuture,
     ttl_or_zero,
 };
 pub use reads::{
@@ -60,7 +60,8 @@ pub use restore::{Restore, RestoreError, RestoreTarget};
 pub use snapshot::SnapshotStream;
 pub use steps::{Steps, with_steps};
 pub use tenet_member::{
-    AuthInfo, BootError, Founder, Identity, NewCluster, Pulled, Retention, TakeInError, take_in,
+    AuthInfo, BootError, Founder, Identity, NewCluster, Pulled, Retention, TakeInError, is_note,
+    take_in,
 };
 pub use tenet_mvcc::DirectorySize;
 pub use to_etcd::{MigrateDirectoryError, MigrateTarget, Migrated, migrate_to_etcd};

@@ -11,7 +11,8 @@ use std::time::Instant;
 /// The queue, and the state of its receiving thread.
 #[derive(Debug)]
 pub(crate) struct Mailbox<T> {
-    queue: Mutex<Vec<T>>,
+    /// `None` once it is closed.
+    queue: Mutex<Option<Vec<T>>>,
     receiver: OnceLock<Thread>,
     sleeping: AtomicBool,
 }
@@ -19,7 +20,7 @@ pub(crate) struct Mailbox<T> {
 impl<T> Mailbox<T> {
     pub(crate) fn new() -> Self {
         Mailbox {
-            queue: Mutex::new(Vec::new()),
+            queue: Mutex::new(Some(Vec::new())),
             receiver: OnceLock::new(),
             sleeping: AtomicBool::new(false),
         }
@@ -27,26 +28,37 @@ impl<T> Mailbox<T> {
 
     /// Queues a message and wakes the receiver if it sleeps.
     pub(crate) fn push(&self, message: T) {
-        self.queue.lock().push(message);
-        self.wake();
+        self.push_all([message]);
     }
 
     /// Queues messages and wakes the receiver if it sleeps.
     pub(crate) fn push_all(&self, messages: impl IntoIterator<Item = T>) {
-        self.queue.lock().extend(messages);
+        self.enqueue(messages);
         self.wake();
     }
 
     /// Queues a message. Wakes the receiver only if `will_wake`, called after the push, returns
     /// false: then nothing else is going to wake it.
     pub(crate) fn push_quietly(&self, message: T, will_wake: impl FnOnce() -> bool) {
-        self.queue.lock().push(message);
+        self.enqueue([message]);
         // `will_wake` is called after the push. A receiver that is about to sleep locks the queue
         // once more after it has cleared that flag, so either it finds the message or we find the
         // flag cleared.
         if !will_wake() {
             self.wake();
         }
+    }
+
+    fn enqueue(&self, messages: impl IntoIterator<Item = T>) {
+        if let Some(queue) = &mut *self.queue.lock() {
+            queue.extend(messages);
+        }
+    }
+
+    /// Drops the queued messages and all later ones, so that nobody waits for a thread that has ended.
+    pub(crate) fn close(&self) {
+        let unread = self.queue.lock().take();
+        drop(unread);
     }
 
     /// Whether the receiver sleeps. If not, it finds the messages that were queued before this call.
@@ -101,13 +113,13 @@ impl<T> Mailbox<T> {
 
     fn try_take(&self, into: &mut Vec<T>) -> bool {
         let mut queue = self.queue.lock();
-        if queue.is_empty() {
+        let Some(queue) = queue.as_mut().filter(|queue| !queue.is_empty()) else {
             return false;
-        }
+        };
         if into.is_empty() {
-            std::mem::swap(&mut *queue, into);
+            std::mem::swap(queue, into);
         } else {
-            into.append(&mut queue);
+            into.append(queue);
         }
         true
     }

@@ -160,6 +160,8 @@ pub struct Metrics {
     pub failed_promotions: Mutex<BTreeMap<&'static str, u64>>,
     /// Snapshots for clients.
     pub snapshots: Timer,
+    /// When a client last received a whole snapshot, or else when the member started.
+    pub last_snapshot: Mutex<Instant>,
     /// Hashes of the whole state.
     pub hashes: Timer,
     /// Hashes of the keys up to a revision.
@@ -242,6 +244,7 @@ impl Default for Metrics {
             promotions: Counter::new(),
             failed_promotions: Mutex::default(),
             snapshots: Timer::new(&SNAPSHOT_SECONDS),
+            last_snapshot: Mutex::new(Instant::now()),
             hashes: Timer::new(&HASH_SECONDS),
             revision_hashes: Timer::new(&HASH_SECONDS),
             defragment: Timer::new(&DEFRAGMENT_SECONDS),

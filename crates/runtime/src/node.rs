@@ -4,28 +4,28 @@
 //! awaited. A read runs on the calling task, on one published view. A linearizable read first waits
 //! until the consensus actor confirms that the view is recent enough; a sole voter can skip this.
 
+mod start;
+
+pub use start::{Opened, open, start};
+
 use crate::auth::Denials;
 use crate::clock::SystemClock;
-use crate::data_dir::{self, DirectoryLock, StartError};
-use crate::disk::{RealDisk, Roots};
-use crate::from_etcd;
+use crate::data_dir::DirectoryLock;
+use crate::disk::Roots;
 use crate::metrics::Metrics;
-use crate::options::Options;
 use crate::reads::{ColdReads, KeptViews, Watches};
-use crate::router::run_router;
 use crate::snapshot::SnapshotPermits;
-use crate::store_thread::{StoreThread, run_keeper};
-use crate::threads::{self, LeaseTime, Mail, Mailboxes};
+use crate::threads::{Mail, Mailboxes};
 use crate::waiter::{Answered, TaskWaiter};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, Revision, limits};
 use tenet_member::{
-    ApplyInput, AuthInfo, Booted, Frontend, Input, Lessor, Limits, Outcome, Receiver, Tokens,
-    WatchCounts, WatchHub, WatchOptions, Write,
+    ApplyInput, AuthInfo, Frontend, Input, Lessor, Outcome, Progress, Receiver, Tokens,
+    WatchCounts, WatchHub, Write,
 };
 use tenet_mvcc::{DirectorySize, View};
 use tenet_proto::ApiError;
@@ -39,7 +39,7 @@ use tenet_store::ReadMode;
 use tokio::sync::watch;
 
 /// The etcd release whose surface this is.
-pub const ETCD_VERSION: &str = "3.7.1";
+pub const ETCD_VERSION: &str = "3.7.5";
 /// The cluster and storage version of that release.
 pub const ETCD_CLUSTER_VERSION: &str = "3.7.0";
 
@@ -79,172 +79,6 @@ impl std::fmt::Debug for Node {
         f.debug_struct("Node")
             .field("identity", &self.0.frontend.identity())
             .finish()
-    }
-}
-
-/// Opens or creates the data directory of a member and starts its threads. Within a Tokio runtime,
-/// that runtime completes the writes, and must run as long as the member does.
-///
-/// # Errors
-/// See [`StartError`].
-pub fn start(options: &Options) -> Result<Node, StartError> {
-    let roots = Roots {
-        data_dir: options.data_dir.clone(),
-        wal_dir: options.wal_dir.clone(),
-    };
-    data_dir::prepare(&roots)?;
-    let mut lock = DirectoryLock::take(&roots)?;
-    crate::restore::reject_unfinished(&roots.data_dir)?;
-    let metrics = Arc::new(Metrics::default());
-    let new_disk = || {
-        RealDisk::new(
-            roots.clone(),
-            Arc::clone(&metrics.disk),
-            !options.unsafe_no_fsync,
-        )
-    };
-
-    let mut disk = new_disk();
-    let member_options = member_options(options);
-    from_etcd::take_over(&roots, &mut disk, &member_options)?;
-    let booted = tenet_member::boot::<TaskWaiter>(&disk, &member_options)?;
-    for sentence in &booted.report {
-        tracing::warn!("{sentence}");
-    }
-    let Booted {
-        prepare,
-        consensus,
-        log_writer,
-        applier,
-        keeper,
-        frontend,
-        watches,
-        lessor,
-        tokens,
-        receiver,
-        is_newcomer,
-        ..
-    } = booted;
-    let clock = Arc::new(SystemClock::new());
-    disk.run(prepare)?;
-    lock.take_database(&roots)?;
-
-    let mailboxes = Arc::new(Mailboxes::new());
-    let mut threads = Vec::new();
-    let mut spawn = |name: &str, body: Box<dyn FnOnce() + Send>| {
-        let handle = thread::Builder::new().name(name.to_owned()).spawn(body);
-        handle
-            .map(|handle| threads.push(handle))
-            .map_err(StartError::Thread)
-    };
-    let tick = Duration::from_millis(options.heartbeat_ms);
-    let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
-    let time = LeaseTime {
-        lessor: Arc::clone(&lessor),
-        clock: Arc::clone(&clock),
-    };
-    spawn(
-        "consensus",
-        Box::new(move || threads::run_consensus(consensus, &to, &counts, tick, &time)),
-    )?;
-    let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
-    spawn(
-        "log",
-        Box::new(move || threads::run_log_writer(log_writer, disk, &to, &counts)),
-    )?;
-    let (to, counts) = (Arc::clone(&mailboxes), Arc::clone(&metrics));
-    let slow_apply = options.slow_apply;
-    spawn(
-        "applier",
-        Box::new(move || threads::run_applier(applier, &to, &counts, slow_apply)),
-    )?;
-    let (to, counts, disk) = (Arc::clone(&mailboxes), Arc::clone(&metrics), new_disk());
-    let progress = Arc::clone(frontend.progress());
-    let catchup_entries = options.snapshot_catchup_entries;
-    let keep = move || {
-        run_keeper(StoreThread {
-            keeper,
-            disk,
-            mailboxes: &to,
-            progress: &progress,
-            metrics: &counts,
-            catchup_entries,
-            next_space_check: Instant::now(),
-            space_unknown: false,
-            out_of_space: false,
-        });
-    };
-    spawn("store", Box::new(keep))?;
-    let (hub, mailbox) = (watches.clone(), Arc::clone(&mailboxes.router));
-    spawn("router", Box::new(move || run_router(&hub, &mailbox)))?;
-    let quota_bytes_shown = match options.quota_bytes {
-        0 => limits::QUOTA_BYTES_DEFAULT,
-        given => given,
-    };
-    let kept_views = KeptViews::new(frontend.views().clone(), quota_bytes_shown);
-    Ok(Node(Arc::new(Inner {
-        frontend,
-        watches,
-        lessor,
-        tokens,
-        denials: Denials::default(),
-        clock,
-        mailboxes,
-        metrics,
-        cold_reads: ColdReads::new(limits::COLD_READS_MAX),
-        browsing: ColdReads::new(limits::BROWSE_STEPS_MAX),
-        kept_views,
-        sorts: ColdReads::new(limits::RANGE_SORTS_MAX),
-        quota_bytes_shown,
-        receiver,
-        roots,
-        preload_bytes: options.preload_bytes,
-        strict_reconfiguration: options.strict_reconfiguration,
-        election_timeout: Duration::from_millis(options.election_ms),
-        is_newcomer,
-        held_back: Mutex::default(),
-        snapshot_permits: SnapshotPermits::new(),
-        threads: Mutex::new(threads),
-        _lock: lock,
-    })))
-}
-
-fn member_options(options: &Options) -> tenet_member::Options {
-    let clock = SystemClock::new();
-    let unix_ms = clock.unix_ms();
-    tenet_member::Options {
-        name: options.name.clone(),
-        client_urls: options.advertise_client_urls.clone(),
-        initial_cluster: options.initial_cluster.clone(),
-        initial_cluster_token: options.initial_cluster_token.clone(),
-        joins: options.joins,
-        force_new_cluster: options.force_new_cluster,
-        election_ticks: (options.election_ms / options.heartbeat_ms) as u32,
-        tick_ms: options.heartbeat_ms,
-        initial_tick_advance: options.initial_election_tick_advance,
-        pre_vote: options.pre_vote,
-        snapshot_count: options.snapshot_count,
-        auto_compaction: options.auto_compaction,
-        snapshot_catchup_entries: options.snapshot_catchup_entries,
-        keep_segments: options.keep_segments,
-        lease_checkpoints: options.lease_checkpoints,
-        token_ttl_ms: options.auth_token_ttl_ms,
-        wal: tenet_wal::Options::default(),
-        limits: Limits {
-            request_bytes_max: options.request_bytes_max,
-            txn_ops_max: options.txn_ops_max,
-            quota_bytes: options.quota_bytes,
-        },
-        watch: WatchOptions {
-            response_bytes_max: options.request_bytes_max + limits::GRPC_OVERHEAD_BYTES,
-            progress_interval_ms: options.watch_progress_interval_ms,
-            seed: unix_ms,
-        },
-        learners_max: options.learners_max,
-        cluster_version: ETCD_CLUSTER_VERSION.to_owned(),
-        unix_ms,
-        // Members that start in the same millisecond still differ: their ids enter the seed too.
-        seed: unix_ms,
     }
 }
 
@@ -469,7 +303,7 @@ impl Node {
     }
 
     /// The indexes, term and role of the running member.
-    pub fn progress(&self) -> &tenet_member::Progress {
+    pub fn progress(&self) -> &Progress {
         self.0.frontend.progress()
     }
 
@@ -588,10 +422,29 @@ impl Node {
     /// Resolves when the member has published its attributes and serves requests. Also when it
     /// cannot write, because the disk is full or an entry cannot be applied: then it serves reads.
     pub async fn ready(&self) {
-        let progress = self.0.frontend.progress();
-        let serves_some = || progress.log_is_waiting() || progress.is_stuck();
-        let is_ready = || progress.is_published() || serves_some();
-        while !is_ready() && !self.0.mailboxes.is_stopping() {
+        self.until(|now| now.is_published() || now.log_is_waiting() || now.is_stuck())
+            .await;
+    }
+
+    /// Resolves when the member has applied what it knows to be committed now, or cannot.
+    pub async fn replayed(&self) {
+        let committed = self.progress().committed();
+        self.until(|now| now.applied() >= committed || now.is_stuck())
+            .await;
+    }
+
+    /// Resolves when the member has applied its log, and has no leader two election timeouts later.
+    /// Never for a [newcomer](Node::is_newcomer), which has nothing to serve.
+    pub async fn lacks_quorum(&self) {
+        self.replayed().await;
+        tokio::time::sleep(2 * self.election_timeout()).await;
+        self.until(|now| now.leader().is_none() && !self.is_newcomer())
+            .await;
+    }
+
+    /// Resolves when a condition holds that rarely has to be awaited, or when the member stops.
+    pub(crate) async fn until(&self, holds: impl Fn(&Progress) -> bool) {
+        while !holds(self.progress()) && !self.0.mailboxes.is_stopping() {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     }
@@ -641,9 +494,7 @@ impl Node {
     /// Sends a request to the consensus thread. If the member stops, its result is [`ApiError::Stopped`].
     pub(crate) fn send(&self, make: impl FnOnce(TaskWaiter) -> Input<TaskWaiter>) -> Answered {
         let (waiter, answered) = TaskWaiter::new();
-        if !self.0.mailboxes.is_stopping() {
-            self.0.mailboxes.request(make(waiter));
-        }
+        self.0.mailboxes.request(make(waiter));
         answered
     }
 

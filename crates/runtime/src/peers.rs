@@ -17,7 +17,7 @@ use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::{LeaseId, MemberId, limits};
+use tenet_base::{Index, LeaseId, MemberId, limits};
 use tenet_bolt::{Source, SourceError};
 use tenet_member::{
     ApplyInput, Change, ClusterHealth, EntryStream, Input, Outcome, SnapshotError, SnapshotFile,
@@ -38,6 +38,9 @@ use tokio::sync::{mpsc, oneshot};
 
 /// The future of a response.
 pub type ResponseFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// The last index in the log of each member that matches the log of the leader.
+pub type Matched = Vec<(MemberId, Index)>;
 
 /// Why a forwarded request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +94,8 @@ pub trait PeerTransport: Send + Sync {
         lease: LeaseId,
         keys: bool,
     ) -> ResponseFuture<Result<LeaseTimeToLiveResponse, ForwardError>>;
+    /// Asks the leader how far the logs of the members match its own. Empty if it does not tell, as etcd.
+    fn matched(&self, leader: MemberId) -> ResponseFuture<Result<Matched, ForwardError>>;
     /// Forwards the promotion of a learner to the leader, with the token of the client.
     fn promote(
         &self,
@@ -445,22 +450,29 @@ impl Node {
         })
     }
 
-    /// Makes a learner a voter. The request is forwarded if another member leads, which checks the
-    /// token of the client again.
+    /// Makes a learner a voter, for a client whose rights were checked.
+    ///
+    /// A follower asks the leader how far the learner is, and proposes the change like any other. So
+    /// it does not matter how the client has proved who it is. A leader that runs etcd does not
+    /// tell; it gets the request, with a `token` that it accepts.
     ///
     /// # Errors
     /// As etcd's MemberPromote.
     pub async fn member_promote(
         &self,
         request: MemberPromoteRequest,
-        token: Option<String>,
+        token: impl Future<Output = Result<Option<String>, ApiError>>,
     ) -> Result<MemberPromoteResponse, ApiError> {
         let id = MemberId(request.id);
-        let promote = |leader| self.through_outlet(|o| o.promote(leader, id, token.clone()));
-        let members = self.forward(OnNewLeader::Wait, promote);
-        let members = match members.await? {
-            Some(members) => members,
+        let ask = |leader| self.through_outlet(|outlet| outlet.matched(leader));
+        let members = match self.forward(OnNewLeader::Repeat, ask).await? {
             None => self.promote_here(id).await?,
+            Some(matched) if matched.is_empty() => self.forward_promotion(id, token.await?).await?,
+            Some(matched) => {
+                // The learner may have been added through another member a moment ago.
+                self.read_barrier().await?;
+                self.promote(id, &matched).await?
+            }
         };
         Ok(MemberPromoteResponse {
             header: Some(self.cluster_header()),
@@ -468,12 +480,49 @@ impl Node {
         })
     }
 
+    async fn forward_promotion(
+        &self,
+        id: MemberId,
+        token: Option<String>,
+    ) -> Result<Vec<PbMember>, ApiError> {
+        let promote = |leader| self.through_outlet(|o| o.promote(leader, id, token.clone()));
+        match self.forward(OnNewLeader::Wait, promote).await? {
+            Some(members) => Ok(members),
+            None => self.promote_here(id).await,
+        }
+    }
+
     /// Makes a learner a voter, if this member leads.
     ///
     /// # Errors
     /// As etcd's MemberPromote, or that another member leads.
     pub async fn promote_here(&self, id: MemberId) -> Result<Vec<PbMember>, ApiError> {
-        let promoted = self.promote(id).await;
+        self.promote(id, &self.matched().await?).await
+    }
+
+    /// How far the logs of the members match that of this one.
+    ///
+    /// # Errors
+    /// If it does not lead.
+    pub async fn matched(&self) -> Result<Matched, ApiError> {
+        match self.ask(Input::Matched).await? {
+            Outcome::Matched(matched) => Ok(matched),
+            other => unreachable!("unexpected outcome of a question for progress: {other:?}"),
+        }
+    }
+
+    async fn promote(&self, id: MemberId, matched: &Matched) -> Result<Vec<PbMember>, ApiError> {
+        let indexes = || matched.iter().map(|(member, index)| (*member, index.get()));
+        let learner = indexes()
+            .find(|(member, _)| *member == id)
+            .map_or(0, |one| one.1);
+        let leader = indexes().map(|one| one.1).max().unwrap_or(0);
+        let promoted = async {
+            self.with_health(|health| health.check_promote(id, learner, leader))?;
+            self.change(ConfChangeType::AddNode, id, promotion_json(id).into())
+                .await
+        };
+        let promoted = promoted.await;
         match &promoted {
             Ok(_) => self.metrics().promotions.add(1),
             Err(error) => {
@@ -482,21 +531,6 @@ impl Node {
             }
         }
         promoted
-    }
-
-    async fn promote(&self, id: MemberId) -> Result<Vec<PbMember>, ApiError> {
-        let matched = match self.ask(Input::Matched).await? {
-            Outcome::Matched(matched) => matched,
-            other => unreachable!("unexpected outcome of a question for progress: {other:?}"),
-        };
-        let of = |id: MemberId| {
-            let found = matched.iter().find(|(member, _)| *member == id);
-            found.map_or(0, |(_, index)| index.get())
-        };
-        let (learner, leader) = (of(id), of(self.identity().member));
-        self.with_health(|health| health.check_promote(id, learner, leader))?;
-        self.change(ConfChangeType::AddNode, id, promotion_json(id).into())
-            .await
     }
 
     async fn change(

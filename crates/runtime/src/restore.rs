@@ -1,8 +1,8 @@
 //! Creates the data directory of a member that is restored from a snapshot.
 //!
 //! The directory appears complete or not at all: everything is written under a temporary name,
-//! synced, and renamed at the end. A WAL in a directory of its own (`--wal-dir`) is renamed first:
-//! a start rejects a WAL without the rest, but would take the rest without a WAL for a new member.
+//! synced, and renamed at the end. A WAL in a directory of its own (`--wal-dir`) is renamed first;
+//! a start rejects it without the rest.
 //!
 //! A restore holds the lock of the data directory, like a member. So the next one may remove what a killed one
 //! has left.
@@ -192,7 +192,7 @@ impl Restore<'_> {
             make_private(parent)?;
         }
         let mut disk = RealDisk::new(self.roots.clone(), Arc::new(DiskMetrics::default()), true);
-        let directory = cluster.directory(state, tenet_wal::Options::default());
+        let directory = cluster.directory(state, &disk);
         write_files(directory, &self.writes, &mut disk)?;
         drop(disk);
         let (from, to) = (self.roots.data_dir.join(MEMBER), data_dir.join(MEMBER));

@@ -77,6 +77,7 @@ impl Node {
                     let file = node.metrics().disk.pressure.paced_backup(file);
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
                         node.metrics().snapshots.record(began.elapsed());
+                        *node.metrics().last_snapshot.lock() = Instant::now();
                     }
                 }
                 Err(error) => {

@@ -268,13 +268,7 @@ pub(crate) fn run_consensus(
         }
         pass_on(out, mailboxes, metrics);
         if stopping {
-            // Answer what is queued. ResponseFuture senders see that the member is stopping.
-            mailboxes
-                .consensus
-                .receive(&mut inputs, Some(Instant::now()));
-            let mut out = Outputs::default();
-            actor.handle(&mut inputs, &mut out);
-            pass_on(out, mailboxes, metrics);
+            mailboxes.consensus.close();
             leases.stop();
             mailboxes.stop_others();
             return;
@@ -545,6 +539,7 @@ pub(crate) fn run_applier(
                 .push(Mail::Message(StoreInput::Job(Box::new(job))));
         }
         if stop {
+            mailboxes.applier.close();
             mailboxes.store.push(Mail::Stop);
             mailboxes.router.stop();
             return;

@@ -46,6 +46,9 @@ impl Node {
     ) -> impl Future<Output = Result<T, ApiError>> {
         let name = write.name();
         async move {
+            if self.frontend().would_raise_quota_alarm(&write) {
+                Box::pin(self.await_true_size()).await?;
+            }
             let mut prepared = self.prepare(write, who)?;
             if let Err(error) = self.frontend().check_rights(&prepared) {
                 Box::pin(self.confirm_rejection(&prepared, error, who)).await?;
@@ -97,6 +100,15 @@ impl Node {
                 Err(self.with_cause(error))
             }
         }
+    }
+
+    /// Waits until the size of the store is that of the present, without compacted revisions. Under
+    /// load one compaction may follow the other, so that part has a time limit.
+    async fn await_true_size(&self) -> Result<(), ApiError> {
+        self.read_barrier().await?;
+        let compacted = self.until(|now| !now.is_compacting());
+        let _ = tokio::time::timeout(2 * self.election_timeout(), compacted).await;
+        Ok(())
     }
 
     /// Delays a write of values while the store is far behind.

@@ -261,6 +261,24 @@ async fn concurrent_writers_each_get_a_revision_of_their_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn requests_to_a_stopped_member_fail() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = start(&options(dir.path())).unwrap();
+    node.ready().await;
+    node.stop().await;
+    let errors = async {
+        [
+            node.snapshot().await.err(),
+            node.defragment().await.err(),
+            node.hash().await.err(),
+            node.matched().await.err(),
+        ]
+    };
+    let errors = tokio::time::timeout(std::time::Duration::from_secs(30), errors).await;
+    assert_eq!(errors, Ok([Some(ApiError::Stopped); 4]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_second_member_in_one_directory_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let node = start(&options(dir.path())).unwrap();

@@ -3,7 +3,7 @@
 
 use crate::config::{Bootstrap, ClusterState, ServerConfig};
 use crate::{discovery, log};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 use tenet_base::MemberId;
 use tenet_cli::go::Url;
@@ -31,13 +31,14 @@ pub(crate) struct Started {
 /// The log entries of a failed start.
 pub(crate) async fn start(config: &ServerConfig, tls: &PeerTls) -> Result<Started, Vec<Entry>> {
     let failed = |error: String| config.start_failure(&error);
-    let initialized = is_initialized(config);
+    let initialized = is_initialized(config)?;
     let mut options = options(config);
     let (mut founders, mut remotes) = (Vec::new(), Vec::new());
+    let patience = Duration::from_secs(1) + config.election_timeout();
+    let client = |timeout| Client::new(patience, timeout, Some(tls.client.clone()));
     if !initialized {
         let bootstrap = config.bootstrap()?;
-        let patience = Duration::from_secs(1) + config.election_timeout();
-        let client = Client::new(patience, patience, Some(tls.client.clone()));
+        let client = client(patience);
         if config.initial_cluster_state == ClusterState::Existing {
             remotes = join(config, bootstrap, &client, &mut options).await?;
         } else {
@@ -50,10 +51,16 @@ pub(crate) async fn start(config: &ServerConfig, tls: &PeerTls) -> Result<Starte
         log::write(&entry.with("wal-dir", wal_dir(config).display().to_string()));
     }
     log::write(&config.start_entry(initialized));
-    let node = tenet_runtime::start(&options).map_err(|error| failed(error.to_string()))?;
+    let opened = tenet_runtime::open(&options).map_err(|error| failed(error.to_string()))?;
+    let (cluster, client) = (opened.identity().cluster, client(2 * patience));
+    let checked = tenet_node::check_forced_out(cluster, opened.forced_out(), &client).await;
+    checked.map_err(failed)?;
+    let node = opened.start().map_err(|error| failed(error.to_string()))?;
+    if config.force_new_cluster {
+        // Until the removals are applied, it would exchange messages with its former peers.
+        node.replayed().await;
+    }
     if initialized && config.hash_checks.at_start {
-        let patience = Duration::from_secs(1) + config.election_timeout();
-        let client = Client::new(patience, 2 * patience, Some(tls.client.clone()));
         // This happens before the member sends any message to its peers.
         let checked = tenet_node::check_at_start(&node, &client).await;
         checked.map_err(failed)?;
@@ -125,11 +132,13 @@ fn with_ids(founders: &[Founder], token: &str) -> PeerUrls {
     founders.iter().map(with_id).collect()
 }
 
-/// Whether the data directory contains a WAL. Then flags about the bootstrap are ignored.
-pub(crate) fn is_initialized(config: &ServerConfig) -> bool {
-    let is_segment = |name: &Path| name.extension().is_some_and(|extension| extension == "wal");
-    std::fs::read_dir(wal_dir(config))
-        .is_ok_and(|mut files| files.any(|file| file.is_ok_and(|file| is_segment(&file.path()))))
+/// Whether a member has run in the data directory. Then flags about the bootstrap are ignored.
+///
+/// # Errors
+/// The log entries of a failed start, if the directory has data but no log.
+pub(crate) fn is_initialized(config: &ServerConfig) -> Result<bool, Vec<Entry>> {
+    tenet_runtime::is_initialized(&config.data_dir, config.wal_dir.as_deref())
+        .map_err(|error| config.start_failure(&error.to_string()))
 }
 
 fn wal_dir(config: &ServerConfig) -> PathBuf {

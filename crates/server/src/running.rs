@@ -112,11 +112,18 @@ impl<'a> Running<'a> {
         signals: &mut Signals,
     ) -> Result<Option<Ending>, Vec<Entry>> {
         let mut rejected = pin!(self.peers.admit_newcomer(&self.config.name));
+        let mut is_waiting = pin!(async {
+            tokio::select! {
+                () = self.peers.held_back() => {}
+                () = self.node.lacks_quorum() => {}
+            }
+        });
         loop {
             tokio::select! {
                 () = self.node.ready() => return Ok(None),
-                // Serve clients already, so that health checks and status report the reason.
-                () = self.peers.held_back(), if self.clients.is_some() => {
+                // Serve clients already: health checks and status report the reason, and a survivor
+                // of a lost quorum has the data for serializable reads and a snapshot.
+                () = &mut is_waiting, if self.clients.is_some() => {
                     let clients = self.clients.take().unwrap_or_default();
                     self.addresses = listeners::serve_clients(&self.serving, clients);
                 }

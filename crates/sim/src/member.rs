@@ -14,7 +14,7 @@ use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskSpace, DiskView, FilePath, FileReader, Token,
 };
 use tenet_base::memory_drafts::MemoryDrafts;
-use tenet_base::{LeaseId, MemberId, Rng, Term};
+use tenet_base::{LeaseId, MemberId, Revision, Rng, Term};
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Change, Consensus, Frontend,
     Input, JobResult, Keeper, KeeperError, Lessor, LogInput, LogOutputs, LogWriter, Notice,
@@ -143,6 +143,7 @@ pub struct SimMember {
     /// Bytes that the scrub has checked, and the damage that it found.
     scrubbed: (u64, Vec<Damage>),
     maintenance_left: bool,
+    due_compaction: Option<Revision>,
     /// The applier takes no step before this time.
     busy_until_ms: u64,
     /// Messages for other members.
@@ -230,6 +231,7 @@ impl SimMember {
             given_up: 0,
             scrubbed: (0, Vec::new()),
             maintenance_left: false,
+            due_compaction: None,
             busy_until_ms: 0,
             outbox: Vec::new(),
             exports: Exports::default(),
@@ -631,6 +633,12 @@ impl SimMember {
         self.to_consensus.extend(out.inputs);
         self.to_keeper.extend(out.job);
         self.maintenance_left = out.work_left;
+        self.due_compaction = out.due_compaction.or(self.due_compaction);
+    }
+
+    /// Takes the revision of the automatic compaction that is due, which the caller requests.
+    pub fn take_due_compaction(&mut self) -> Option<Revision> {
+        self.due_compaction.take()
     }
 
     fn run_router(&self) {

@@ -108,6 +108,14 @@ impl State {
         Ok(true)
     }
 
+    /// Whether the quota admits a request charged with `cost` bytes. Space of compacted revisions does
+    /// not count, and while a compaction is at work it is not known yet.
+    #[must_use]
+    pub fn has_room_for(&self, cost: usize) -> bool {
+        let size = i64::try_from(self.mvcc.size().db_in_use_bytes).unwrap_or(i64::MAX);
+        self.quota.admits(size, cost) || self.compaction_pending()
+    }
+
     /// Runs `work`, a request charged with `cost` bytes, unless an active alarm forbids it. A
     /// request that exceeds this member's quota is applied anyway: other members may have had the
     /// space.
@@ -122,9 +130,7 @@ impl State {
         if cost > 0 && self.tables.alarms.has(AlarmType::Nospace) {
             return done(Err(ApiError::NoSpace));
         }
-        // Space that a compaction has freed can be reclaimed at any time, so it does not count.
-        let size = i64::try_from(self.mvcc.size().db_in_use_bytes).unwrap_or(i64::MAX);
-        let fits = self.quota.admits(size, cost);
+        let fits = self.has_room_for(cost);
         match work(self) {
             Ok(_) if !fits => Applied {
                 result: Err(ApiError::NoSpace),

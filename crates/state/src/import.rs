@@ -1,10 +1,12 @@
 //! Builds a state from the buckets of a snapshot, etcd's or Tenet's.
 //!
-//! A restored snapshot starts a new cluster: keys, leases, users, roles, alarms and the cluster
-//! version are kept; members, Raft configuration and log position are new. A snapshot from the
+//! A restored snapshot starts a new cluster: keys, leases, users, roles and the cluster version
+//! are kept; members, Raft configuration and log position are new, and the alarms of the old members
+//! are dropped. A snapshot from the
 //! leader of the same cluster is taken over entirely. Entries that this version does not understand
 //! are rejected, never dropped.
 
+use crate::alarm::Alarms;
 use crate::members::Member;
 use crate::state::{Config, State};
 use crate::tables::{
@@ -209,6 +211,7 @@ impl Import {
         for member in beginning.members {
             self.tables.members.restore(member);
         }
+        self.tables.alarms = Alarms::default();
         self.tables.conf_state = beginning.conf_state;
         (self.tables.applied, self.tables.term) = beginning.applied;
         self.finish_of_leader()

@@ -40,7 +40,7 @@ mod version;
 mod views;
 
 pub use applied::{Applied, ConfApplied, Fatal, Response};
-pub use auth::{Access, Auth, Authorized, Checks, Grants, ROOT, Requester};
+pub use auth::{Access, Auth, Authorized, Checks, Grants, ROOT, Requester, logged_out};
 pub use check::{check_delete_range, check_put, check_range, check_range_stream, check_txn};
 pub use counts::Counts;
 pub use durable::{HashJob, RecoverError};

@@ -49,7 +49,10 @@ impl Member {
     }
 
     /// Reads the form that [`Member::to_json`] writes.
-    pub(crate) fn from_json(json: &[u8]) -> Result<Self, serde_json::Error> {
+    ///
+    /// # Errors
+    /// If it is not that form.
+    pub fn from_json(json: &[u8]) -> Result<Self, serde_json::Error> {
         MemberJson::read(json).map(MemberJson::into_member)
     }
 }

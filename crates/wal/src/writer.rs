@@ -217,6 +217,12 @@ pub fn create_founded(
 }
 
 impl WalWriter {
+    /// The same writer, with other sizes for the segments that follow.
+    #[must_use]
+    pub fn with_options(self, options: Options) -> Self {
+        WalWriter { options, ..self }
+    }
+
     pub(crate) fn resume(
         dir: FilePath,
         metadata: Metadata,

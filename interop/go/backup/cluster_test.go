@@ -19,7 +19,7 @@ func TestASnapshotBecomesAClusterOfThree(t *testing.T) {
 			c := server.Unstarted(t, []string{of.server, of.server, of.server},
 				server.Options{Flags: []string{"--initial-cluster-token", "restored"}})
 			for i, member := range c.Members {
-				succeed(t, of.util, "snapshot", "restore", snapshot,
+				succeed(t, of.util, "snapshot", "restore", snapshot, "--bump-revision", "0",
 					"--data-dir", member.DataFolder(),
 					"--name", c.Name(i),
 					"--initial-cluster", c.InitialCluster(),

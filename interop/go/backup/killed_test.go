@@ -86,7 +86,7 @@ func TestARestoreIsKilledAtEachStepAndRunAgain(t *testing.T) {
 	want := contents(t, start(t, tested, restore(t, tested, snapshot)))
 	atEachStep(t, func(t *testing.T, killer []string) bool {
 		folder := t.TempDir()
-		args := []string{"snapshot", "restore", snapshot, "--data-dir", filepath.Join(folder, "data")}
+		args := []string{"snapshot", "restore", snapshot, "--bump-revision", "0", "--data-dir", filepath.Join(folder, "data")}
 		result := run(t, slices.Concat(killer, tested.util), args...)
 		if result.code > 0 {
 			t.Fatal(result)

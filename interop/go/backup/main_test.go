@@ -107,7 +107,14 @@ func start(t *testing.T, of side, folder string, flags ...string) *server.Server
 }
 
 // restore restores a snapshot with the tool of a side and returns the folder to start a server in.
+// Unless the flags say otherwise, it is an exact copy.
 func restore(t *testing.T, of side, snapshot string, flags ...string) string {
+	t.Helper()
+	return restoreAsTyped(t, of, snapshot, append([]string{"--bump-revision", "0"}, flags...)...)
+}
+
+// restoreAsTyped is restore with the defaults of the tool.
+func restoreAsTyped(t *testing.T, of side, snapshot string, flags ...string) string {
 	t.Helper()
 	folder := t.TempDir()
 	args := append([]string{"snapshot", "restore", snapshot, "--data-dir", filepath.Join(folder, "data")}, flags...)

@@ -129,7 +129,7 @@ func differing(t *testing.T, binaries []string, flags ...string) *server.Cluster
 		if filepath.Base(binaries[i]) == "etcd" {
 			tool = []string{filepath.Join(filepath.Dir(binaries[i]), "etcdutl")}
 		}
-		args := append(tool, "snapshot", "restore", snapshot, "--skip-hash-check",
+		args := append(tool, "snapshot", "restore", snapshot, "--skip-hash-check", "--bump-revision", "0",
 			"--data-dir", filepath.Join(member.Folder(), "data"), "--name", "m"+strconv.Itoa(i),
 			"--initial-cluster", strings.Join(initial, ","), "--initial-advertise-peer-urls", member.PeerURL())
 		if said, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {

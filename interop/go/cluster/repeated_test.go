@@ -17,7 +17,7 @@ import (
 const soon = 3 * time.Second
 
 // TestRepeatedAdminRequestsAreAnsweredAtOnce repeats administrative requests, or asks for a state
-// that the cluster already has. The expected responses are those of etcd 3.7.1.
+// that the cluster already has. The expected responses are those of etcd 3.7.5.
 func TestRepeatedAdminRequestsAreAnsweredAtOnce(t *testing.T) {
 	c := server.ClusterFor(t, 3)
 	client := c.ClientFor(t, 0)

@@ -1,5 +1,5 @@
 // Package kv tests the whole API of a single member with the official client, and compares the
-// responses with those of etcd 3.7.1.
+// responses with those of etcd 3.7.5.
 //
 // The expectations were taken from etcd: run the package with SERVER=etcd to check them. The keys
 // of a test begin with its name, and revisions are relative to the start of the test, so that tests

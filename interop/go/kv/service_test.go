@@ -84,7 +84,7 @@ func TestStatus(t *testing.T) {
 	got := fmt.Sprintf("%s %s leader %t term %d quota %d learner %t errors %v downgrade %v",
 		status.Version, status.StorageVersion, status.Leader == member, status.RaftTerm,
 		status.DbSizeQuota, status.IsLearner, status.Errors, status.DowngradeInfo)
-	b.want("status", got, "3.7.1 3.7.0 leader true term 2 quota 123456789 learner false errors [] downgrade ")
+	b.want("status", got, "3.7.5 3.7.0 leader true term 2 quota 123456789 learner false errors [] downgrade ")
 	if status.DowngradeInfo == nil {
 		t.Error("downgradeInfo is absent, want it empty")
 	}
@@ -282,7 +282,7 @@ func TestHTTP(t *testing.T) {
 	for _, test := range []struct {
 		path, want string
 	}{
-		{"/version", `200 {"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}`},
+		{"/version", `200 {"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}`},
 		{"/health", `200 {"health":"true","reason":""}`},
 		{"/health?serializable=true", `200 {"health":"true","reason":""}`},
 		{"/livez", "200 ok\n"},
@@ -304,7 +304,7 @@ func TestHTTP(t *testing.T) {
 	}
 	for _, name := range []string{
 		"etcd_server_has_leader 1", "etcd_server_is_leader 1", "etcd_server_id{",
-		"etcd_server_version{server_version=\"3.7.1\"} 1", "etcd_cluster_version{cluster_version=\"3.7\"} 1",
+		"etcd_server_version{server_version=\"3.7.5\"} 1", "etcd_cluster_version{cluster_version=\"3.7\"} 1",
 		"etcd_disk_wal_fsync_duration_seconds_count", "etcd_mvcc_put_total", "etcd_mvcc_range_total",
 		"etcd_mvcc_db_total_size_in_bytes", "etcd_server_proposals_committed_total",
 		"etcd_server_proposals_applied_total", "etcd_server_proposals_pending",

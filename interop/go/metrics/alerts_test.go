@@ -26,7 +26,7 @@ import (
 
 // The mixin is the version of etcd that this module compares with; jsonnet renders it.
 const (
-	mixin   = "go.etcd.io/etcd/v3@v3.7.1"
+	mixin   = "go.etcd.io/etcd/v3@v3.7.5"
 	jsonnet = "github.com/google/go-jsonnet/cmd/jsonnet@v0.21.0"
 )
 

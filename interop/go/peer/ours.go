@@ -2,7 +2,7 @@
 //
 // Ours runs in a small program that reads commands and prints the messages that it receives:
 // crates/peer/examples/peer_end.rs, whose path is in PEER. Theirs is the unchanged package rafthttp
-// of etcd 3.7.1.
+// of etcd 3.7.5.
 package peer
 
 import (

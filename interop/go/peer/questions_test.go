@@ -81,7 +81,7 @@ func TestOurRequestsToTheirs(t *testing.T) {
 	defer s.Kill()
 	for what, parts := range map[string][]string{
 		"members":    {"Ok(MembersAnswer { cluster: ", `\"name\":\"default\"`},
-		"version":    {`server: "3.7.1"`, `cluster: Some("3.7.0")`},
+		"version":    {`server: "3.7.5"`, `cluster: Some("3.7.0")`},
 		"downgrade":  {"Ok(false)"},
 		"hashkv":     {"Ok(Hash(HashKv { revision: 1", "compact_revision: -1"},
 		"keepalive":  {"Ok(Err(NotFound))"},

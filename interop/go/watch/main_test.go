@@ -1,5 +1,5 @@
 // Package watch tests watches with raw streams and with the official client, and compares the
-// responses with those of etcd 3.7.1.
+// responses with those of etcd 3.7.5.
 //
 // The expectations were taken from etcd: run the package with SERVER=etcd to check them.
 package watch

@@ -293,6 +293,8 @@ impl Setup<'_> {
         let folder = text(&server.data().with_file_name(""));
         words.extend(["snapshot", "restore", snapshot, "--data-dir", &folder]);
         words.extend(server.founding_flags());
+        // Both tools make an exact copy, unless the flags say otherwise.
+        words.push("--bump-revision=0");
         words.extend(flags);
         self.run(&program, &words)
     }

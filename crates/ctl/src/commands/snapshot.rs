@@ -11,7 +11,7 @@ use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path as FilePath;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use tenet_base::limits::{SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES};
@@ -19,12 +19,14 @@ use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_client::Client;
+use tenet_proto::etcdserverpb::MemberListRequest;
 use tenet_runtime::StreamSteps;
 use tokio::sync::mpsc;
 
+use super::get::is_serializable;
 use super::{print_line, restore_keys};
 use crate::failure::{Exit, Failure, error_text};
-use crate::flags::COMMAND_TIMEOUT;
+use crate::flags::{COMMAND_TIMEOUT, CONSISTENCY};
 use crate::invocation::{Invocation, Session, log};
 use crate::snapshot_file::{SUM_BYTES, digits, go_error, has_sum};
 use crate::tree::{Command, Run, Section};
@@ -42,7 +44,10 @@ pub(super) static COMMAND: Command = Command {
 
 static SAVE: Command = Command {
     long: "The file may be /dev/stdout or a named pipe. Nothing else is printed then, and the exit\n\
-           code tells whether the snapshot is whole.",
+           code tells whether the snapshot is whole.\n\
+           A member that a quorum does not confirm may have an old state, and is refused.\n\
+           --consistency=s saves what it has.",
+    flags: &[&CONSISTENCY],
     run: Run::Now(save),
     ..Command::below(
         "save",
@@ -51,12 +56,17 @@ static SAVE: Command = Command {
     )
 };
 
+/// How long a member may take to report its status.
+const PATIENCE: Duration = Duration::from_secs(1);
+
 fn save(invocation: &mut Invocation) -> Result<(), Failure> {
     let args = invocation.text_args();
     let [path] = &args[..] else {
         let text = "snapshot save expects one argument <filename>";
         return Err(Failure::new(Exit::BadArgs, text));
     };
+    let consistency = invocation.settings.text(&CONSISTENCY);
+    let serializable = is_serializable(consistency, consistency)?;
     let session = invocation.session()?;
     if session.config.endpoints.len() != 1 {
         let endpoints = session.config.endpoints.join(" ");
@@ -74,6 +84,12 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
         exit: Exit::Interrupted,
         ..failure
     })?;
+    if !serializable {
+        confirm_current(
+            &session,
+            &client.clone().with_deadline(invocation.deadline()),
+        )?;
+    }
     // Without the flag there is no time limit for a snapshot.
     if invocation.settings.get(&COMMAND_TIMEOUT).is_given() {
         client = client.with_deadline(invocation.deadline());
@@ -83,6 +99,26 @@ fn save(invocation: &mut Invocation) -> Result<(), Failure> {
         Some(mut pipe) => fetch(&session, &client, || {}, |blob| pipe.write_all(blob)).map(drop),
         None => save_file(&session, &client, path),
     }
+}
+
+/// Makes a linearizable read, after which the member has applied every acknowledged write.
+fn confirm_current(session: &Session, client: &Client) -> Result<(), Failure> {
+    let read = client.member_list(MemberListRequest { linearizable: true });
+    let Err(error) = session.wait(read) else {
+        return Ok(());
+    };
+    let mut text = error_text(&error);
+    // Another request shows whether the member is there at all, and accepts this client.
+    if session
+        .wait(client.clone().with_timeout(PATIENCE).status())
+        .is_ok()
+    {
+        text = format!(
+            "the member cannot confirm that it has the newest state ({text}): it may be cut off, or be \
+             a learner. Ask another member, or save what this one has with --consistency=s"
+        );
+    }
+    Err(interrupted(text))
 }
 
 /// Opens `path` if it stands for standard output, a named pipe or a character device.

@@ -14,7 +14,7 @@ pub(super) static VERSION: Command = Command {
 };
 
 /// The versions of etcd and of its API that this client is compatible with.
-const ETCD_VERSION: &str = "3.7.1";
+const ETCD_VERSION: &str = "3.7.5";
 const API_VERSION: &str = "3.7";
 
 fn version(_: &mut Invocation) -> Result<(), Failure> {

@@ -258,7 +258,6 @@ impl<W: Write> Fields<'_, W> {
         self.field("Leader", status.leader)?;
         self.field("IsLearner", status.is_learner)?;
         self.field("RaftIndex", status.raft_index)?;
-        self.field("RaftTerm", status.raft_term)?;
         self.field("RaftAppliedIndex", status.raft_applied_index)?;
         self.field("Errors", format_args!("[{}]", status.errors.join(" ")))?;
         self.quoted("Endpoint", endpoint.as_bytes())?;

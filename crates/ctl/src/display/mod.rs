@@ -217,7 +217,7 @@ mod tests {
 
     use super::*;
 
-    /// Responses of etcd 3.7.1 as etcdctl prints them. The integration test describes how to record
+    /// Responses of etcd 3.7.5 as etcdctl prints them. The integration test describes how to record
     /// them.
     const RECORDED: &str = include_str!("../../tests/recorded/answers.txt");
 

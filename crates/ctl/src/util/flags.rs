@@ -75,15 +75,16 @@ flag!(
     BUMP_REVISION,
     "bump-revision",
     Uint64,
-    "0",
-    "Increase the newest revision by this much, so that clients never see it decrease."
+    "100000000000",
+    "Increase the newest revision by this much, so that clients never see it decrease. \
+     The same for all members; 0 makes an exact copy."
 );
 flag!(
     MARK_COMPACTED,
     "mark-compacted",
     Bool,
-    "false",
-    "Compact at the new revision. Required with --bump-revision, and only valid there."
+    "true",
+    "Compact at the new revision, so that watchers start again. Goes with --bump-revision above 0."
 );
 
 flag!(

@@ -85,7 +85,7 @@ static VERSION: Command = Command {
 };
 
 fn version(_: &mut Invocation) -> Result<(), Failure> {
-    print("etcdutl version: 3.7.1\nAPI version: 3.7\n")
+    print("etcdutl version: 3.7.5\nAPI version: 3.7\n")
 }
 
 /// Logs to standard error, in etcdutl's format.

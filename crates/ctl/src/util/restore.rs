@@ -48,7 +48,7 @@ fn restore(invocation: &mut Invocation) -> Result<(), Failure> {
 
 fn bump(settings: &Settings) -> Result<Option<Bump>, Failure> {
     let by = settings.uint(&BUMP_REVISION);
-    if settings.bool(&MARK_COMPACTED) != (by > 0) {
+    if settings.get(&MARK_COMPACTED).is_given() && settings.bool(&MARK_COMPACTED) != (by > 0) {
         let text = "--mark-compacted required if --revision-bump > 0";
         return Err(Failure::new(Exit::BadArgs, text));
     }

@@ -109,14 +109,14 @@ pub(crate) fn write(real: &Real) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/recorded");
     let mut lines = String::from(
-        "# What etcdctl 3.7.1 prints for lines that need no server: line, exit, output, errors.\n",
+        "# What etcdctl 3.7.5 prints for lines that need no server: line, exit, output, errors.\n",
     );
     for case in line::offline() {
         let seen = offline(&case, &real.etcdctl, folder.path())?;
         let _ = writeln!(lines, "{}", format_line(&case, &seen));
     }
     let mut answers = String::from(
-        "# Responses of etcd 3.7.1 as etcdctl prints them: request, message in hexadecimal, then a\n\
+        "# Responses of etcd 3.7.5 as etcdctl prints them: request, message in hexadecimal, then a\n\
          # line for each format.\n",
     );
     let messages = answers_in(real, folder.path(), "protobuf")?;

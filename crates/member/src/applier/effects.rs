@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tenet_base::LeaseId;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::InternalRaftRequest;
-use tenet_state::{Access, Auth, Response};
+use tenet_state::{Access, Auth, Response, logged_out};
 
 impl<W: Waiter> Applier<W> {
     pub(super) fn check_lease_rights(
@@ -67,10 +67,13 @@ impl<W: Waiter> Applier<W> {
         match result {
             // Members with another kind of tokens propose no token.
             Ok(Response::Authenticate(issued)) => {
-                if let Some(r) = &request.authenticate
-                    && !r.simple_token.is_empty()
-                {
-                    self.tokens.assign(&issued.token, &r.name);
+                let Some(r) = request.authenticate.as_deref() else {
+                    return;
+                };
+                match logged_out(r) {
+                    Some(token) => self.tokens.forget(token),
+                    None if r.simple_token.is_empty() => {}
+                    None => self.tokens.assign(&issued.token, &r.name),
                 }
             }
             Ok(Response::AuthUserDelete(_)) => {

@@ -13,6 +13,7 @@
 mod background;
 mod effects;
 mod prefetch;
+mod reads;
 
 use crate::apply_messages::{ApplyInput, ApplyOutputs, StopReason};
 use crate::awaited::AwaitedProposals;
@@ -31,10 +32,10 @@ use crate::v2_store;
 use crate::waiter::{Completions, Outcome, Waiter};
 use crate::watch::WatchHub;
 use bytes::Bytes;
+use reads::WaitingReads;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tenet_base::cache_lines::prefetch_spare;
-use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, LeaseId, Term, limits};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::ApiError;
@@ -78,8 +79,7 @@ pub struct Applier<W> {
     unconfigured: bool,
     /// The next entry needs a damaged value, so it cannot be applied. Only a snapshot helps.
     stuck: bool,
-    /// Waiters of linearizable reads, by the index that they need.
-    reads: Vec<(Index, Vec<W>)>,
+    reads: WaitingReads<W>,
     /// The snapshot that is being installed.
     installation: Installation,
     /// Results to be returned after the next publication.
@@ -145,7 +145,7 @@ impl<W: Waiter> Applier<W> {
             backlog: VecDeque::new(),
             unconfigured: false,
             stuck: false,
-            reads: Vec::new(),
+            reads: WaitingReads::new(options.request_ms),
             installation: Installation::default(),
             completions: Completions::default(),
             has_unread: false,
@@ -185,7 +185,7 @@ impl<W: Waiter> Applier<W> {
                 }
                 ApplyInput::Switch(index) => self.installation.switch(index),
                 ApplyInput::Configured(state) => self.configured(state),
-                ApplyInput::Reads(index, waiters) => self.reads.push((index, waiters)),
+                ApplyInput::Reads(index, waiters) => self.reads.add(index, waiters),
                 ApplyInput::Hash(waiter) => {
                     waiter.complete(Ok(Outcome::Hash(self.state.hash_job())));
                 }
@@ -223,6 +223,7 @@ impl<W: Waiter> Applier<W> {
         self.maintain(out);
         out.job = self.next_job();
         out.work_left = self.state.compaction_pending();
+        self.progress.set_compacting(out.work_left);
         self.answer_settled(out.work_left);
         if out.job.is_some() {
             self.set_pace();
@@ -251,6 +252,7 @@ impl<W: Waiter> Applier<W> {
         self.state.expire_buffers(now_ms);
         self.watches.tick(now_ms);
         self.tokens.tick(now_ms);
+        self.reads.expire(now_ms);
         for late in self.awaited.expire(now_ms) {
             late.waiter.complete(Err(ApiError::Timeout));
         }
@@ -269,11 +271,12 @@ impl<W: Waiter> Applier<W> {
             self.own_proposals
                 .publish_in_time(now_ms, &self.progress, inputs);
         }
-        let revision = self.state.revision();
-        let progress = &self.progress;
-        out.due_compaction = self
+        self.own_proposals.check_quota(now_ms, &self.state, inputs);
+        let due = self
             .own_proposals
-            .due_compaction(now_ms, revision, progress);
+            .due_compaction(now_ms, &self.state, &self.progress);
+        // A busy applier gets many times in one batch.
+        out.due_compaction = due.or(out.due_compaction);
     }
 
     fn space(&mut self, report: SpaceReport, out: &mut ApplyOutputs<W>) {
@@ -473,7 +476,11 @@ impl<W: Waiter> Applier<W> {
             }
         };
         self.own_proposals
-            .applied(request, &applied, &self.progress, &mut out.inputs);
+            .applied(request, &self.state, &self.progress, &mut out.inputs);
+        if applied.wants_alarm {
+            self.own_proposals
+                .exceeded_quota(waiter.is_some(), &mut out.inputs);
+        }
         // As in etcd, a compaction that was done before counts as a success.
         let succeeded = matches!(applied.result, Ok(_) | Err(ApiError::Compacted));
         out.operations.add(request, succeeded);
@@ -554,6 +561,8 @@ impl<W: Waiter> Applier<W> {
         let view = self.state.views().load();
         self.check_watches(&view.cluster.auth);
         self.watches.route(view.keys(Authorized::internal()));
+        self.progress
+            .set_compacting(self.state.compaction_pending());
         self.progress.set_applied(self.applied);
         // Not always: the last holder of a view frees its nodes, which is cheapest here.
         if std::mem::take(&mut self.has_unread) {
@@ -578,16 +587,9 @@ impl<W: Waiter> Applier<W> {
     }
 
     fn release_reads(&mut self) {
-        let applied = self.applied;
-        let runs = |index: Index| index <= applied || planted(Incident::ReadBeforeApplied);
-        for (_, waiters) in self.reads.extract_if(.., |(index, _)| runs(*index)) {
-            for waiter in waiters {
-                waiter.complete(Ok(Outcome::ReadReady));
-            }
-        }
+        self.reads.release(self.applied);
         if self.stuck {
-            let never = self.reads.drain(..).flat_map(|(_, waiters)| waiters);
-            never.for_each(|waiter| waiter.complete(Err(ApiError::Corrupt)));
+            self.reads.fail_all(ApiError::Corrupt);
         }
     }
 

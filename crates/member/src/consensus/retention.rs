@@ -13,6 +13,8 @@ use tenet_raft::{LogStore as _, Role};
 /// Applied entries are dropped from memory in batches of at least this size, or of
 /// `catchup_entries` if that is less.
 const FORGET_ENTRIES: u64 = 1_024;
+/// A sole member drops them earlier if they take this many bytes: nobody will ask for them.
+const FORGET_BYTES: u64 = 4 * 1024 * 1024;
 /// The least time between two warnings of an applier that is far behind.
 const WARNING_TICKS: u64 = 600;
 
@@ -41,9 +43,9 @@ impl<W: Waiter> Consensus<W> {
             out.notices
                 .extend(self.catching_up.give_up().map(Notice::TooFarBehind));
         }
-        let window = match self.raft.tracker().progress.len() {
-            0 | 1 => 0,
-            _ => self.catchup_entries,
+        let (window, bytes_max) = match self.raft.tracker().progress.len() {
+            0 | 1 => (0, FORGET_BYTES),
+            _ => (self.catchup_entries, limits::LOG_MEMORY_BYTES_MAX),
         };
         let applied = self.applied.get();
         let forgotten = self.raft.log().first_index().get() - 1;
@@ -57,7 +59,7 @@ impl<W: Waiter> Consensus<W> {
         let mut to = unwanted.min(unneeded).max(forgotten);
         // Dropping many at once costs less than one by one.
         let run = FORGET_ENTRIES.min(self.catchup_entries.max(1));
-        if to >= forgotten + run {
+        if to >= forgotten + run || (to > forgotten && self.raft.log().bytes() > bytes_max) {
             self.forget_through(to);
         }
         while self.raft.log().bytes() > limits::LOG_MEMORY_BYTES_MAX && to < unneeded {

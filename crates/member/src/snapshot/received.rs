@@ -5,7 +5,8 @@
 //! support. This module must not know where the bytes are stored.
 
 use super::entries::EntryReader;
-use crate::boot::{Layout, new_store};
+use crate::boot::new_store;
+use crate::directory::Layout;
 use crate::identity::Identity;
 use bytes::Bytes;
 use tenet_base::disk::{DiskError, Scratch};

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
+use tenet_base::Index;
 use tenet_base::disk::{
     Completion, Disk, DiskError, DiskOp, DiskView, FilePath, FileReader, Token,
 };
@@ -229,6 +230,16 @@ impl Driver {
     pub(crate) fn read(&mut self, who: &'static str) {
         self.inputs
             .push(Input::Read(Named(who, Arc::clone(&self.answers))));
+    }
+
+    /// A read that is confirmed, and waits until `index` is applied.
+    pub(crate) fn confirmed_read(&self, who: &'static str, index: Index) -> ApplyInput<Named> {
+        ApplyInput::Reads(index, vec![Named(who, Arc::clone(&self.answers))])
+    }
+
+    /// The bytes of entries that are kept in memory.
+    pub(crate) fn log_bytes(&self) -> u64 {
+        self.consensus.raft().log().bytes()
     }
 
     /// The results since the last call.

@@ -2,6 +2,7 @@
 
 mod acknowledgement;
 mod background;
+mod bounds;
 mod driver;
 mod truncation;
 mod unread;

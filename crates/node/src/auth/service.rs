@@ -86,6 +86,32 @@ impl LocalMember {
         }
     }
 
+    /// Registers a new simple token of `user` on all members.
+    async fn issue_token(&self, user: &str) -> Result<pb::AuthenticateResponse, ApiError> {
+        let entry = entry!(authenticate: InternalAuthenticateRequest {
+            name: user.to_owned(),
+            simple_token: random_letters(),
+            ..InternalAuthenticateRequest::default()
+        });
+        match self.node.write_auth(entry, &AuthInfo::None).await? {
+            Response::Authenticate(response) => Ok(response),
+            _ => Err(ApiError::UnknownMethod),
+        }
+    }
+
+    /// A token with which the leader takes a forwarded call for one of its user. The caller's own
+    /// simple token will not do: each member forgets those that are not used there.
+    pub(crate) async fn token_for_leader(&self, call: &Call) -> Result<Option<String>, ApiError> {
+        match (&self.auth.tokens, &*self.user_of(call)) {
+            (TokenKind::Simple, AuthInfo::User(user)) => {
+                Ok(Some(self.issue_token(user).await?.token))
+            }
+            _ => Ok(call
+                .token()
+                .and_then(|token| String::from_utf8(token.text().to_vec()).ok())),
+        }
+    }
+
     /// Answers with a token for the auth revision that the password is of. If that has changed
     /// since, the token is old, and the client asks for another one.
     async fn sign_token(
@@ -166,15 +192,7 @@ impl AuthService for LocalMember {
                 TokenKind::Jwt(jwt) => return self.sign_token(jwt, request.name, revision).await,
                 TokenKind::None => return Err(ApiError::AuthFailed.into()),
             }
-            let entry = entry!(authenticate: InternalAuthenticateRequest {
-                name: request.name.clone(),
-                simple_token: random_letters(),
-                ..InternalAuthenticateRequest::default()
-            });
-            let issued = self.node.write_auth(entry, &AuthInfo::None).await?;
-            let Response::Authenticate(response) = issued else {
-                return Err(ApiError::UnknownMethod.into());
-            };
+            let response = self.issue_token(&request.name).await?;
             // The password may have changed since it was checked.
             if self.node.views().load().cluster.auth.revision() == revision {
                 return Ok(response);

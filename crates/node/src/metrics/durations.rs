@@ -57,6 +57,11 @@ pub(super) fn collect(metrics: &Metrics, page: &mut Page) {
     ] {
         page.histogram(name, help, &[], histogram);
     }
+    page.gauge(
+        "tenet_snapshot_age_seconds",
+        "Time since a client received a whole snapshot, or else since the start.",
+        metrics.last_snapshot.lock().elapsed().as_secs_f64(),
+    );
     collect_requests(metrics, page);
 }
 

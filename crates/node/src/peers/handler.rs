@@ -15,7 +15,7 @@ use tenet_proto::etcdserverpb::{
 };
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
-use tenet_proto::tenetpb::SelfReport;
+use tenet_proto::tenetpb::{Matched, SelfReport};
 use tenet_proto::{ApiError, Versions};
 use tenet_runtime::InstallSnapshotError;
 use tenet_state::Member;
@@ -73,8 +73,7 @@ impl Handler for Peers {
     }
 
     fn report_removed(&self, by: MemberId) {
-        tracing::error!(%by, "the member has been permanently removed from the cluster");
-        self.removed.send_replace(true);
+        self.rejected_by(by);
     }
 
     fn members(&self) -> Bytes {
@@ -85,8 +84,18 @@ impl Handler for Peers {
         self.node.versions()
     }
 
-    fn self_report(&self) -> Option<SelfReport> {
-        Some(own_report(&self.node, Some(self)))
+    fn self_report(&self) -> ResponseFuture<Option<SelfReport>> {
+        let (node, mut report) = (self.node.clone(), own_report(&self.node, Some(self)));
+        Box::pin(async move {
+            let matched = node.matched().await.unwrap_or_default().into_iter();
+            report
+                .matched
+                .extend(matched.map(|(member, index)| Matched {
+                    member_id: member.get(),
+                    index: index.get(),
+                }));
+            Some(report)
+        })
     }
 
     fn promote(

@@ -7,6 +7,7 @@
 //! Invariant: no decision about the cluster is made here; the rules are in `tenet-member`.
 
 mod corruption;
+mod forced;
 mod handler;
 mod join;
 mod newcomer;
@@ -17,6 +18,7 @@ mod snapshots;
 mod versions;
 
 pub use corruption::check_at_start;
+pub use forced::check_forced_out;
 pub use join::join;
 pub use newcomer::check_founder;
 pub(crate) use reports::own_report;
@@ -24,7 +26,7 @@ pub(crate) use reports::own_report;
 use crate::auth::Authenticator;
 use crate::metrics::collect_peers;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -107,6 +109,8 @@ pub struct Peers {
     /// The peers of the transport, with their URLs.
     peer_urls: Mutex<BTreeMap<MemberId, Vec<String>>>,
     renewals: renewals::Renewals,
+    /// The peers that say that this member was removed.
+    rejecting: Mutex<BTreeSet<MemberId>>,
     removed: watch::Sender<bool>,
     runtime: tokio::runtime::Handle,
 }
@@ -136,6 +140,7 @@ impl Peers {
             transport: OnceLock::new(),
             peer_urls: Mutex::default(),
             renewals: renewals::Renewals::default(),
+            rejecting: Mutex::default(),
             removed: watch::Sender::new(false),
             runtime: tokio::runtime::Handle::current(),
         });

@@ -5,14 +5,14 @@ use super::{Peers, snapshots, urls_of};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::{LeaseId, MemberId, limits};
+use tenet_base::{Index, LeaseId, MemberId, limits};
 use tenet_member::Witness;
 use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
-use tenet_runtime::{ForwardError, PeerTransport, ResponseFuture, ttl_or_zero};
+use tenet_runtime::{ForwardError, Matched, PeerTransport, ResponseFuture, ttl_or_zero};
 
 /// The clients for what callers make this member forward, which could otherwise use up the connections of the
 /// leader. Each kind has its own limit, so that it cannot delay the others.
@@ -114,6 +114,18 @@ impl PeerTransport for Peers {
     ) -> ResponseFuture<Result<LeaseTimeToLiveResponse, ForwardError>> {
         let (client, urls) = (self.lease_clients.queries.clone(), self.urls_of(leader));
         Box::pin(async move { flat(client.time_to_live(&urls, lease, keys).await) })
+    }
+
+    fn matched(&self, leader: MemberId) -> ResponseFuture<Result<Matched, ForwardError>> {
+        let (client, urls) = (self.client.clone(), self.urls_of(leader));
+        Box::pin(async move {
+            let report = client.self_report(&urls).await;
+            let report = report.map_err(|error| ForwardError::Unavailable(error.to_string()))?;
+            let matched = report.unwrap_or_default().matched.into_iter();
+            Ok(matched
+                .map(|one| (MemberId(one.member_id), Index(one.index)))
+                .collect())
+        })
     }
 
     fn promote(

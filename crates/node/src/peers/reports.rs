@@ -25,6 +25,7 @@ pub(crate) fn own_report(node: &Node, peers: Option<&Peers>) -> SelfReport {
         metrics: tenet_doctor::needed_lines(&text)
             .collect::<Vec<_>>()
             .join("\n"),
+        matched: Vec::new(),
     }
 }
 
@@ -49,7 +50,7 @@ impl Peers {
                 leader: self.node.leader().map_or(0, MemberId::get),
                 ..StatusResponse::default()
             }),
-            metrics: String::new(),
+            ..SelfReport::default()
         });
         Ok((report, begin.elapsed()))
     }

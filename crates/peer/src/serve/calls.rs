@@ -188,11 +188,14 @@ impl PeerServer {
     }
 
     /// `GET /tenet/report`.
-    pub(super) fn self_report(&self, request: &Request<Incoming>) -> ServerResponse {
-        wrong_method(request, &Method::GET).unwrap_or_else(|| match self.handler().self_report() {
+    pub(super) async fn self_report(&self, request: &Request<Incoming>) -> ServerResponse {
+        if let Some(refusal) = wrong_method(request, &Method::GET) {
+            return refusal;
+        }
+        match self.handler().self_report().await {
             Some(report) => good(PROTOBUF, report.encode_to_vec()),
             None => error(StatusCode::NOT_FOUND, "404 page not found"),
-        })
+        }
     }
 
     /// `GET /version`.

@@ -139,7 +139,7 @@ impl PeerServer {
             "/members/hashkv" => self.hash_kv(request).await,
             "/leases" => self.keep_alive(request).await,
             RENEWALS_PATH => self.keep_alive_all(request).await,
-            REPORT_PATH => self.self_report(&request),
+            REPORT_PATH => self.self_report(&request).await,
             "/leases/internal" => self.time_to_live(request).await,
             "/downgrade/enabled" => self.downgrade_enabled(&request).await,
             "/version" => self.version(&request),

@@ -49,7 +49,7 @@ pub use tls::TlsFlags;
 pub(crate) use tls::{check_versions, tls_version};
 
 /// The version of etcd that this server is compatible with.
-pub const ETCD_VERSION: &str = "3.7.1";
+pub const ETCD_VERSION: &str = "3.7.5";
 
 /// The configuration of the server.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@
 use super::Cluster;
 use crate::history::{answer_of, everything, kv_of, next_request, range_of, watch_response_of};
 use crate::history::{watch_request, write_of};
-use crate::member::ClientResult;
+use crate::member::{ClientResult, SimMember};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::task::Waker;
@@ -96,6 +96,11 @@ impl Cluster {
         // This is when a leader that is behind, or was replaced, would give a wrong response.
         if let Some(lease) = self.clients.just_changed.take() {
             return self.ask_for(at, id, Request::KeepAlive(h::LeaseName { lease }));
+        }
+        let member = self.nodes[at].member.as_mut();
+        if let Some(revision) = member.and_then(SimMember::take_due_compaction) {
+            let revision = revision.get();
+            return self.ask_for(at, id, self.seen(Request::Compact(h::Compact { revision })));
         }
         let request = match self.rng.below(20) {
             0..=5 => Request::Range(h::Range {

@@ -4,7 +4,7 @@ use super::TICK_MS;
 use super::network::MessageFaults;
 use tenet_base::Rng;
 use tenet_base::world::SplitMix64;
-use tenet_member::{Founder, Limits, Options, WatchOptions};
+use tenet_member::{Founder, Limits, Options, Retention, WatchOptions};
 use tenet_state::Version;
 
 /// Number of steps with faults.
@@ -81,6 +81,8 @@ pub struct Settings {
     pub corrupt: Option<usize>,
     /// The leader decides the cluster version; the members may be of two versions.
     pub(super) decides_version: bool,
+    /// The leader compacts what is a second old.
+    compacts: bool,
     /// Requests per thousand steps.
     pub(super) requests: u64,
     /// Faults per ten thousand steps.
@@ -121,6 +123,7 @@ impl Settings {
             trusts_newcomers: false,
             corrupt: None,
             decides_version,
+            compacts: SplitMix64::new(seed ^ 0xc09a).below(2) == 1,
             requests,
             faults,
             weights,
@@ -153,7 +156,7 @@ impl Settings {
             initial_tick_advance: true,
             pre_vote: true,
             snapshot_count: self.flush.0,
-            auto_compaction: None,
+            auto_compaction: self.compacts.then_some(Retention::PeriodMs(1_000)),
             snapshot_catchup_entries: self.flush.1,
             keep_segments: 1,
             lease_checkpoints: true,

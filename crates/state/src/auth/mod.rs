@@ -100,6 +100,12 @@ impl Auth {
         self.users.get(name).map(Arc::as_ref)
     }
 
+    /// The names of the users that cannot log in with a password.
+    pub fn users_without_password(&self) -> impl Iterator<Item = &str> {
+        let without = self.users().filter(|(_, user)| no_password(user.options));
+        without.map(|(name, _)| name)
+    }
+
     /// The permissions of a role.
     #[must_use]
     pub fn role(&self, name: &str) -> Option<&Grants> {
@@ -189,6 +195,13 @@ impl Auth {
     ) -> Result<Response, ApiError> {
         if !self.enabled {
             return Err(ApiError::AuthNotEnabled);
+        }
+        if logged_out(r).is_some() {
+            let (header, token) = (Some(header), String::new());
+            return Ok(Response::Authenticate(AuthenticateResponse {
+                header,
+                token,
+            }));
         }
         let user = self.user(&r.name).ok_or(ApiError::AuthFailed)?;
         if no_password(user.options) {
@@ -501,6 +514,13 @@ fn unhashed_password(index: Index, request: &InternalRaftRequest) -> Option<Fata
 /// Copies the bytes, so that the log entry that they came in can be freed.
 fn owned(bytes: &[u8]) -> Bytes {
     Bytes::copy_from_slice(bytes)
+}
+
+/// The token that an entry ends. A log-out is a log-in without a name, which etcd rejects without
+/// any effect, so that it can be in the log of a mixed cluster.
+#[must_use]
+pub fn logged_out(request: &InternalAuthenticateRequest) -> Option<&str> {
+    request.name.is_empty().then_some(&request.simple_token)
 }
 
 fn no_password(options: Option<UserAddOptions>) -> bool {

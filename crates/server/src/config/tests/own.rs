@@ -362,7 +362,7 @@ fn values_are_converted_to_their_types() {
         config.listen_client_urls[1].socket_path(),
         Path::new("/tmp/x")
     );
-    assert_eq!(config.access.allowed_origin("http://b:1"), None);
+    assert_eq!(config.access.origins(), ["http://a:1"]);
     assert!(!config.log.is_given);
     let messages: Vec<&str> = config
         .notices
@@ -505,7 +505,7 @@ fn help_and_version_have_the_form_that_scripts_parse() {
     );
     let version = version_text();
     let lines: Vec<&str> = version.lines().collect();
-    assert_eq!(lines[0], "etcd Version: 3.7.1");
+    assert_eq!(lines[0], "etcd Version: 3.7.5");
     let names: Vec<&str> = lines
         .iter()
         .filter_map(|line| line.split(": ").next())
