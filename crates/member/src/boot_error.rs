@@ -71,10 +71,10 @@ pub enum BootError {
     )]
     StoreEmptied { store: FilePath, in_log: Index },
     #[error(
-        "the log is that of a new or restored cluster, but {store} is left from an earlier one. \
+        "the log is that of a new or restored cluster, but {path} is left from an earlier one. \
          Nothing was changed. {AFTER_RESTORE}"
     )]
-    StoreOfEarlierCluster { store: FilePath },
+    OfEarlierCluster { path: FilePath },
     #[error(
         "{database} is a database of etcd that does not belong to {store}, where this member keeps its \
          data. Nothing was changed. To go on with the store, move the database away; to go on with \

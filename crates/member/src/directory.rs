@@ -182,8 +182,8 @@ fn mismatch(view: &dyn DiskView, layout: &Layout, manifest: &Manifest) -> Option
         return Some(error);
     }
     let is_unused = log.damage.is_none() && log.hard_state.term <= FOUNDING_TERM.get();
-    is_unused.then(|| BootError::StoreOfEarlierCluster {
-        store: layout.store.clone(),
+    is_unused.then(|| BootError::OfEarlierCluster {
+        path: layout.store.clone(),
     })
 }
 

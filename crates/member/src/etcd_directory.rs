@@ -11,7 +11,7 @@
 //!   database another name and puts a note in its place, so that etcd does not continue an old
 //!   state on a newer log.
 
-use crate::boot::{Options, new_keeper, new_store, state_config};
+use crate::boot::{FOUNDING_TERM, Options, new_keeper, new_store, state_config};
 use crate::boot_error::BootError;
 use crate::directory::{Layout, check_same_member, newest_position, open_log};
 use crate::identity::Identity;
@@ -88,7 +88,12 @@ impl EtcdDirectory {
                 log: member,
             });
         }
-        open_log(view, &layout, applied, true, options.wal)?;
+        let log_term = open_log(view, &layout, applied, true, options.wal)?
+            .hard_state
+            .term;
+        if !in_log.is_zero() && log_term <= FOUNDING_TERM.get() && applied.1 > FOUNDING_TERM {
+            return Err(BootError::OfEarlierCluster { path: database });
+        }
         Ok(Some(EtcdDirectory {
             identity: log.metadata.into(),
             database_bytes: view.len(&database)?.unwrap_or(0),

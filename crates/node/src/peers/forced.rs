@@ -50,6 +50,11 @@ async fn cluster_of(urls: &[PeerUrl], client: &Client) -> Option<ClusterId> {
 impl Peers {
     /// Notes that a peer rejects this member as removed, and ends it if that is to be believed.
     pub(super) fn rejected_by(&self, by: MemberId) {
+        let progress = self.node.progress();
+        // While the log is replayed, the view lists the members of the past. The peer is asked again.
+        if progress.applied() < progress.committed() && !progress.is_stuck() {
+            return;
+        }
         let mut rejecting = self.rejecting.lock();
         let is_news = rejecting.insert(by);
         let members = &self.node.views().load().cluster.members;
