@@ -1,9 +1,11 @@
-// What the tests of all pages share: Chromium, the faults of a page, and its audit by axe.
+// What the tests of all pages share: the browsers, the faults of a page, and its audit by axe.
 //
-// TENET is the path of the server's binary, and CHROMIUM that of the browser.
+// TENET is the path of the server's binary, and CHROMIUM and FIREFOX are those of the browsers.
 
 import axe from "axe-core";
-import { chromium, type Browser, type Page } from "playwright-core";
+import { chromium, type Browser, type BrowserContext, type Page } from "playwright-core";
+// Playwright 1.65 and later send `emulation.setMediaFeaturesOverride`, which Firefox ESR 153 rejects.
+import { firefox } from "playwright-for-esr";
 
 export const TENET = process.env.TENET ?? "../target/ci/tenet";
 
@@ -21,6 +23,22 @@ export function launch(): Promise<Browser> {
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
     args: ["--no-sandbox", `--disable-features=${DISABLED_FEATURES}`],
   });
+}
+
+/** Starts a stock Firefox, which is driven through WebDriver BiDi. Without `profile` it gets a new one. */
+export async function launchFirefox(profile = ""): Promise<BrowserContext> {
+  const context = await firefox.launchPersistentContext(profile, {
+    channel: "moz-firefox",
+    executablePath: process.env.FIREFOX ?? "/usr/bin/firefox-esr",
+    firefoxUserPrefs: {
+      "security.default_personal_cert": "Select Automatically",
+      // Without names and proxies, its own services stay off the network.
+      "network.dns.disabled": true,
+      "network.proxy.type": 0,
+    },
+    viewport: { width: 1366, height: 650 },
+  });
+  return context as unknown as BrowserContext;
 }
 
 /** A list that collects the errors of a page, and its requests to other origins than that of `url`. */

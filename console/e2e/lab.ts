@@ -104,6 +104,20 @@ export async function holdRuns(page: Page): Promise<() => void> {
   return release;
 }
 
+/** The texts of those elements that are not wholly in the window, or are cut off by an ancestor. */
+export function hidden(page: Page, selector: string): Promise<string[]> {
+  return page.locator(selector).evaluateAll(
+    (elements) =>
+      new Promise<string[]>((resolve) => {
+        const observer = new IntersectionObserver((entries) => {
+          observer.disconnect();
+          resolve(entries.filter((it) => it.intersectionRatio < 0.99).map((it) => it.target.textContent));
+        });
+        for (const element of elements) observer.observe(element);
+      }),
+  );
+}
+
 export async function numberOf(page: Page, selector: string, name: string): Promise<number> {
   return Number(await page.locator(selector).getAttribute(name));
 }

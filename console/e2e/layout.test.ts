@@ -2,26 +2,12 @@
 
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import { follow, now, QUIET, useLab } from "./lab.ts";
+import { follow, hidden, now, QUIET, useLab } from "./lab.ts";
 
 const open = useLab();
 const LAPTOP = { viewport: { width: 1366, height: 650 } };
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true };
 const SMALL_PHONE = { viewport: { width: 360, height: 640 }, hasTouch: true };
-
-/** The texts of those elements that are not wholly in the window, or are cut off by an ancestor. */
-function hidden(page: Page, selector: string): Promise<string[]> {
-  return page.locator(selector).evaluateAll(
-    (elements) =>
-      new Promise<string[]>((resolve) => {
-        const observer = new IntersectionObserver((entries) => {
-          observer.disconnect();
-          resolve(entries.filter((it) => it.intersectionRatio < 0.99).map((it) => it.target.textContent));
-        });
-        for (const element of elements) observer.observe(element);
-      }),
-  );
-}
 
 /** The parts of the picture that leave the stage, or overlap those of another member or the ring. */
 function collisions(page: Page): Promise<string[]> {

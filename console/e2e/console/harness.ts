@@ -13,7 +13,7 @@ import { addUsers } from "./data.ts";
 export { audit } from "../browser.ts";
 
 /** Chromium logs each call that fails, also if the page handles it. */
-const FAILED_CALL = /^(Failed to load resource|WebSocket connection).*\/v3\//;
+export const FAILED_CALL = /^(Failed to load resource|WebSocket connection).*\/v3\//;
 
 export interface World {
   /** Calls m1, as root if authentication is on. */

@@ -20,10 +20,12 @@ export function onLoginNeeded(wait: () => Promise<void>) {
   awaitLogin = wait;
 }
 
-export async function authenticate(name: string, password: string) {
+/** Returns whether the token is a JWT, which has three parts. */
+export async function authenticate(name: string, password: string): Promise<boolean> {
   // Without a leader this is rejected at once, and does not wait for its timeout.
   const response = await post("auth/authenticate", { name, password }, { "grpc-metadata-hasleader": "true" });
   token = ((await response.json()) as { token: string }).token;
+  return token.split(".").length === 3;
 }
 
 /** Ends the token in the cluster. The call outlasts the page, so nobody learns of its failure. */

@@ -37,6 +37,7 @@
       {session.user
         ? "Your token is no longer valid. Log in to go on where you were."
         : `As a user of the cluster at ${location.host}.`}
+      {#if session.usesJwt}This cluster signs its tokens (JWT), so every change of users or roles ends them.{/if}
     </p>
     <label class="labelled">
       User <input

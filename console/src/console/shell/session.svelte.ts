@@ -24,6 +24,7 @@ interface Caller {
 class Session {
   writable = $state(false);
   needsLogin = $state(false);
+  usesJwt = $state(false);
   #caller = $state.raw<Caller>({});
   /** Calls that wait for a token. */
   #waiters: (() => void)[] = [];
@@ -55,7 +56,7 @@ class Session {
   }
 
   async logIn(name: string, password: string) {
-    await authenticate(name, password);
+    this.usesJwt = await authenticate(name, password);
     await this.refresh();
     this.#resume();
   }

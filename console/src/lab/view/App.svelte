@@ -36,8 +36,8 @@
   let sheet = $state<"help" | "lessons" | "anew" | null>(null);
   let tab = $state<"events" | "selected" | "rules">("events");
   let copied = $state(false);
-  /** Whether the address has a link whose run has not come yet. */
-  let isArriving = true;
+  /** The run that was shown when a link was entered. It must not replace that link in the address. */
+  let left = lab.run;
   const size = $derived(lab.state ? ids(lab.state).length : 0);
   /** Whether the logs below the cluster would leave it too little height. */
   const crowded = $derived(innerHeight.current! < 540 + 60 * Math.max(size, 3));
@@ -46,16 +46,13 @@
   function choose(next: Lesson | null): () => void {
     lesson = next;
     staged = null;
-    return () => {
-      staged = next;
-      isArriving = false;
-    };
+    return () => (staged = next);
   }
 
   async function arrive() {
     let place = null;
     let complaint = "";
-    isArriving = true;
+    left = lab.run;
     try {
       place = fromLink(address.read());
     } catch (error) {
@@ -89,7 +86,7 @@
   const link = () => lab.link(staged?.id ?? null);
   /** Updates the page's address to a link to the current view. */
   function write() {
-    if (!isArriving) address.write(link());
+    if (lab.run !== left) address.write(link());
   }
 
   /** Asks the document: `sheet` learns of Escape only later, and a key meanwhile would be lost. */
@@ -300,6 +297,7 @@
     .picture.crowded {
       grid-template-rows: auto minmax(max(22rem, 3.8rem * var(--members)), 1fr) max-content;
       grid-template-columns: minmax(34rem, 1fr) minmax(0, 29rem);
+      column-gap: var(--gap-6);
     }
     .crowded > :global(:not(.stage, .logs)) {
       grid-column: 1 / -1;
