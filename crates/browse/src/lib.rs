@@ -10,12 +10,14 @@
 mod changes;
 mod cursor;
 mod page;
+mod pattern;
 mod search;
 mod timeline;
 mod tree;
 
 pub use changes::{Changes, History};
-pub use search::{PatternError, Search};
+pub use pattern::PatternError;
+pub use search::Search;
 pub use timeline::Timeline;
 pub use tree::{Children, Outline};
 

@@ -1,13 +1,11 @@
-//! Searches keys and values as they are stored, in time that is linear in their bytes.
+//! Searches keys and values as they are stored, with a limit on the work for each.
 
 use crate::Query;
 use crate::cursor::{Cursor, LOOKUP_WORK, Next};
 use crate::page::Page;
+use crate::pattern::{Pattern, PatternError};
 use bytes::Bytes;
-use regex::bytes::{Regex, RegexBuilder};
-use tenet_base::limits::{
-    SEARCH_EXCERPT_BYTES, SEARCH_PATTERN_BYTES_MAX, SEARCH_PROGRAM_BYTES_MAX,
-};
+use tenet_base::limits::SEARCH_EXCERPT_BYTES;
 use tenet_mvcc::{KeyRevision, MvccError, View};
 use tenet_proto::tenetpb::search_request::Target;
 use tenet_proto::tenetpb::{Match, SearchRequest, SearchResponse, Span};
@@ -15,22 +13,14 @@ use tenet_proto::tenetpb::{Match, SearchRequest, SearchResponse, Span};
 /// Searched bytes that count as the work of one visited key.
 const BYTES_PER_KEY: usize = 16;
 
-/// Why a pattern is rejected.
-#[derive(Debug, thiserror::Error)]
-pub enum PatternError {
-    /// It is too long.
-    #[error("the pattern has {0} bytes; shorten it to {SEARCH_PATTERN_BYTES_MAX}")]
-    TooLong(usize),
-    /// It is no regular expression, or too complex.
-    #[error(transparent)]
-    Invalid(#[from] regex::Error),
-}
-
 /// A search. Each step has a response, with its matches and the progress.
 #[derive(Debug)]
 pub struct Search {
     cursor: Cursor,
-    matcher: Matcher,
+    /// Its pattern is compiled for each step, since that and its caches take megabytes, and the search may wait
+    /// for its client in between.
+    request: SearchRequest,
+    given_up: Option<PatternError>,
     matches_left: u64,
     searched: u64,
     /// The keys of the span, counted by the first step.
@@ -44,23 +34,14 @@ impl Search {
     /// # Errors
     /// If the pattern is invalid or too large.
     pub fn new(span: &Span, request: &SearchRequest) -> Result<Search, PatternError> {
-        if request.pattern.len() > SEARCH_PATTERN_BYTES_MAX {
-            return Err(PatternError::TooLong(request.pattern.len()));
-        }
-        let pattern = match request.regex {
-            true => request.pattern.clone(),
-            false => regex::escape(&request.pattern),
-        };
-        let regex = RegexBuilder::new(&pattern)
-            .case_insensitive(request.ignore_case)
-            .size_limit(SEARCH_PROGRAM_BYTES_MAX)
-            .build()?;
+        Matcher::new(request)?;
         Ok(Search {
             cursor: Cursor::new(span, b""),
-            matcher: Matcher {
-                regex,
-                target: request.target(),
+            request: SearchRequest {
+                span: None,
+                ..request.clone()
             },
+            given_up: None,
             matches_left: if request.limit == 0 {
                 u64::MAX
             } else {
@@ -77,6 +58,11 @@ impl Search {
     pub fn has_ended(&self) -> bool {
         self.ended
     }
+
+    /// Why the search has ended before the next key of its last response, if it was given up.
+    pub fn take_error(&mut self) -> Option<PatternError> {
+        self.given_up.take()
+    }
 }
 
 impl Query for Search {
@@ -87,6 +73,7 @@ impl Query for Search {
         let keys = *self
             .keys
             .get_or_insert_with(|| self.cursor.count(view, b""));
+        let mut matcher = Matcher::new(&self.request).expect("it was compiled before");
         let (mut page, mut read) = (Page::new(0), Ok(()));
         self.cursor.advance(view, |key, found| {
             if !found.is_live() {
@@ -95,14 +82,15 @@ impl Query for Search {
             if page.is_full() || self.matches_left == 0 {
                 return Next::Stop;
             }
-            match self.matcher.search(view, key, found) {
+            match matcher.search(view, key, found) {
+                Ok(_) if matcher.given_up.is_some() => Next::Stop,
                 Ok((matched, work)) => {
                     self.searched += 1;
                     if let Some(matched) = matched {
                         page.push(matched, key.len());
                         self.matches_left -= 1;
                     }
-                    Next::Key(work)
+                    Next::Key(work + std::mem::take(&mut matcher.steps) / BYTES_PER_KEY)
                 }
                 Err(error) => {
                     read = Err(error);
@@ -111,8 +99,9 @@ impl Query for Search {
             }
         });
         read?;
+        self.given_up = matcher.given_up;
         let next = self.cursor.next_key();
-        self.ended = next.is_empty() || self.matches_left == 0;
+        self.ended = next.is_empty() || self.matches_left == 0 || self.given_up.is_some();
         Ok(Some(SearchResponse {
             header: None,
             revision,
@@ -126,14 +115,26 @@ impl Query for Search {
 
 #[derive(Debug)]
 struct Matcher {
-    regex: Regex,
+    pattern: Pattern,
+    /// Steps beyond one for each byte, which are not counted as work yet.
+    steps: usize,
+    given_up: Option<PatternError>,
     target: Target,
 }
 
 impl Matcher {
+    fn new(request: &SearchRequest) -> Result<Matcher, PatternError> {
+        Ok(Matcher {
+            pattern: Pattern::new(&request.pattern, request.regex, request.ignore_case)?,
+            target: request.target(),
+            steps: 0,
+            given_up: None,
+        })
+    }
+
     /// The first match in a key or else in its value, and the work that it took.
     fn search(
-        &self,
+        &mut self,
         view: &View,
         key: &[u8],
         found: KeyRevision,
@@ -150,9 +151,12 @@ impl Matcher {
         Ok((self.excerpt(key, Some(&value)), work))
     }
 
-    fn excerpt(&self, key: &[u8], value: Option<&[u8]>) -> Option<Match> {
+    fn excerpt(&mut self, key: &[u8], value: Option<&[u8]>) -> Option<Match> {
         let text = value.unwrap_or(key);
-        let found = self.regex.find(text)?;
+        let found = self.pattern.find(text);
+        let (found, steps) = found.map_err(|error| self.given_up = Some(error)).ok()?;
+        self.steps += steps;
+        let found = found?;
         let (start, end) = (
             found.start(),
             found.end().min(found.start() + SEARCH_EXCERPT_BYTES),

@@ -1,7 +1,7 @@
 //! Decodes the objects of Kubernetes as a kube-apiserver stores them in etcd, into the JSON that
 //! `kubectl get -o json` shows.
 //!
-//! Built-in types are stored as protobuf in an envelope, custom resources as JSON. The fields of the
+//! Built-in types are stored as protobuf in an envelope, custom resources as JSON or CBOR. The fields of the
 //! built-in types are in `types.txt`, which is generated from the public API.
 //!
 //! Invariant: any bytes end with an object or an error that says why, never with a panic. Fields
@@ -9,6 +9,7 @@
 //!
 //! This crate knows neither keys nor files nor servers.
 
+mod cbor;
 mod error;
 mod fields;
 mod special;
@@ -38,6 +39,7 @@ pub fn object(value: &[u8]) -> Result<Option<Value>, ObjectError> {
     }
     match value.strip_prefix(PROTOBUF) {
         Some(envelope) => from_protobuf(envelope).map(Some),
+        None if value.starts_with(cbor::MAGIC) => Ok(cbor::to_json(value)?.filter(is_object)),
         None => Ok(from_json(value)),
     }
 }
@@ -47,9 +49,12 @@ fn from_json(value: &[u8]) -> Option<Value> {
     if value.first() != Some(&b'{') {
         return None;
     }
-    let object: Value = serde_json::from_slice(value).ok()?;
-    let has = |name| object.get(name).is_some_and(Value::is_string);
-    (has("apiVersion") && has("kind")).then_some(object)
+    serde_json::from_slice(value).ok().filter(is_object)
+}
+
+fn is_object(value: &Value) -> bool {
+    let has = |name| value.get(name).is_some_and(Value::is_string);
+    has("apiVersion") && has("kind")
 }
 
 fn from_protobuf(envelope: &[u8]) -> Result<Value, ObjectError> {
@@ -120,6 +125,21 @@ mod tests {
     }
 
     #[test]
+    fn a_custom_resource_in_cbor_is_shown_as_its_json() {
+        let value = b"\xd9\xd9\xf7\xa3\x4aapiVersion\x44a/v1\x44kind\x65Thing\x44spec\
+            \x87\x01\x20\xf9\x3e\x00\xf5\xf6\xd6\x42\xff\x00\x41\xff";
+        let expected =
+            r#"{"apiVersion":"a/v1","kind":"Thing","spec":[1,-1,1.5,true,null,"/wA=","�"]}"#;
+        assert_eq!(object(value).unwrap().unwrap().to_string(), expected);
+        assert!(matches!(object(&value[..20]), Err(ObjectError::Damaged(_))));
+        let deep = [cbor::MAGIC, &[0x81; 100_000]].concat();
+        assert_eq!(object(&deep), Err(ObjectError::TooDeep));
+        for other in [&b"\x01"[..], b"\xa1\x01\x02", b"\xa1\x41a\x02"] {
+            assert_eq!(object(&[cbor::MAGIC, other].concat()), Ok(None));
+        }
+    }
+
+    #[test]
     fn a_deep_schema_is_an_error_and_no_overflow() {
         // A schema whose field `not` has a schema, and so on.
         let mut schema = Vec::new();
@@ -152,6 +172,7 @@ mod tests {
             let (version, kind) = Types::get().kinds().nth(kind).unwrap();
             let _ = object(&stored(version, kind, &raw));
             let _ = object(&[PROTOBUF, &raw].concat());
+            let _ = object(&[cbor::MAGIC, &raw].concat());
         }
     }
 }

@@ -189,7 +189,10 @@ struct Matches {
 
 impl Messages<pb::SearchResponse> for Matches {
     async fn next(&mut self) -> Option<Result<pb::SearchResponse, Status>> {
-        let search = self.search.take().filter(|search| !search.has_ended())?;
+        let mut search = self.search.take()?;
+        if search.has_ended() {
+            return search.take_error().map(|error| Err(invalid(error)));
+        }
         let stepped = self.member.respond(&self.call, &self.span, search).await;
         Some(stepped.map(|(search, mut response)| {
             self.search = Some(search);
