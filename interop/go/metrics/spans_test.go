@@ -14,10 +14,13 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	trace "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"tenet.test/interop/server"
 )
@@ -159,6 +162,66 @@ func TestOnlyACollectorThatRefusesSpansIsLogged(t *testing.T) {
 				t.Errorf("%q, with a collector that refuses (%v):\n%s", text, refuses, s.Log())
 			}
 		}
+	}
+}
+
+// moody is a collector that fails its first request, and rejects a span of each later one.
+type moody struct {
+	collector.UnimplementedTraceServiceServer
+	first    error
+	once     sync.Once
+	requests chan *collector.ExportTraceServiceRequest
+}
+
+func (m *moody) Export(_ context.Context, request *collector.ExportTraceServiceRequest) (_ *collector.ExportTraceServiceResponse, err error) {
+	m.requests <- request
+	m.once.Do(func() { err = m.first })
+	rejected := &collector.ExportTracePartialSuccess{RejectedSpans: 1, ErrorMessage: "span too old"}
+	return &collector.ExportTraceServiceResponse{PartialSuccess: rejected}, err
+}
+
+func TestSpansAreSentAgainAsOTLPSays(t *testing.T) {
+	binary, err := server.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const delay = 2 * time.Second
+	throttled, err := status.New(codes.ResourceExhausted, "slow down").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(delay)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for first, isRepeated := range map[*status.Status]bool{
+		status.New(codes.Unavailable, "restarting"): true,
+		throttled: true,
+		status.New(codes.ResourceExhausted, "too long"): false,
+		status.New(codes.InvalidArgument, "malformed"):  false,
+	} {
+		t.Run(first.Message(), func(t *testing.T) {
+			t.Parallel()
+			spans := &moody{first: first.Err(), requests: make(chan *collector.ExportTraceServiceRequest, 100)}
+			s := tracedBy(t, binary, spans, "--distributed-tracing-sampling-rate", "1000000")
+			kv := pb.NewKVClient(server.RawOf(t, s))
+			next := func() *collector.ExportTraceServiceRequest {
+				if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("key")}); err != nil {
+					t.Fatal(err)
+				}
+				return <-spans.requests
+			}
+			began := time.Now()
+			failed, second := next(), next()
+			if proto.Equal(failed, second) != isRepeated {
+				t.Errorf("the request is repeated: %v", !isRepeated)
+			}
+			if first == throttled && time.Since(began) < delay {
+				t.Error("the request is repeated before the delay that the collector has asked for")
+			}
+			if proto.Equal(second, next()) {
+				t.Error("a request with rejected spans is repeated")
+			}
+			if !strings.Contains(s.Log(), "span too old") {
+				t.Errorf("the rejected span is not logged:\n%s", s.Log())
+			}
+		})
 	}
 }
 

@@ -1,6 +1,6 @@
 //! Gathers traced calls, encodes their spans and sends them to the collector, one request at a time.
 //!
-//! A collector that is slow or gone loses spans, and delays no call. Two buffers take turns as the
+//! A request that fails is repeated for a while. A collector that is slow or gone loses spans, and delays no call. Two buffers take turns as the
 //! body of the request, since a new one would cost page faults each time.
 
 use std::future::poll_fn;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
-use http_body_util::{BodyExt as _, Full};
+use http_body_util::{BodyExt as _, Full, Limited};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use tenet_api::TracedCall;
@@ -20,13 +20,14 @@ use tenet_base::limits::{
 };
 use tokio::runtime;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tonic::body::Body;
 use tonic::client::GrpcService as _;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
 use super::otlp::resource_spans;
+use super::responses::{Rejected, rejected, retry_after};
 use crate::config::TracingSettings;
 
 const EXPORT: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
@@ -41,6 +42,12 @@ const PREFIX: [u8; 5] = [0; 5];
 const GATHER: Duration = Duration::from_secs(1);
 /// How long a request may take.
 const REQUEST: Duration = Duration::from_secs(10);
+/// How long a request is repeated.
+const RETRIES: Duration = Duration::from_secs(60);
+/// The largest response that is read.
+const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Time after which rejected spans are logged again.
+const LOG_AGAIN: Duration = Duration::from_secs(60);
 /// How long a member that stops waits for the collector.
 const CLOSE: Duration = Duration::from_secs(1);
 
@@ -152,30 +159,50 @@ impl Collector {
     async fn run(&self, endpoint: Endpoint) {
         let endpoint = endpoint.connect_timeout(REQUEST).timeout(REQUEST);
         let mut channel = endpoint.connect_lazy();
-        let (mut is_stopping, mut is_failing) = (false, false);
-        let mut spare = Vec::new();
+        let (mut report, mut spare) = (Report::default(), Vec::new());
+        let mut is_stopping = false;
         while !is_stopping {
             tokio::select! {
                 _ = timeout(GATHER, self.full.notified()) => {}
                 () = self.stop.notified() => is_stopping = true,
             }
             self.swap(&mut spare);
-            if spare.is_empty() {
-                continue;
+            if !spare.is_empty() {
+                let body = Bytes::from(spare);
+                self.deliver(&mut channel, &body, is_stopping, &mut report)
+                    .await;
+                spare = body.into();
             }
-            let body = Bytes::from(spare);
-            let error = self.send(&mut channel, body.clone()).await.err();
-            spare = body.into();
-            if let Some(error) = error.as_ref().filter(|_| !is_failing) {
-                tracing::warn!(
-                    address = self.settings.address,
-                    error = error.message(),
-                    "failed to send spans; check --distributed-tracing-address"
-                );
-            }
-            is_failing = error.is_some();
         }
         self.stopped.notify_one();
+    }
+
+    /// Sends a request, and repeats it while that is allowed and the member does not stop.
+    async fn deliver(
+        &self,
+        channel: &mut Channel,
+        body: &Bytes,
+        mut is_stopping: bool,
+        report: &mut Report,
+    ) {
+        let began = Instant::now();
+        for retries in 0.. {
+            let sent = self.send(channel, body.clone()).await;
+            report.note(&self.settings.address, &sent);
+            let wait = sent
+                .err()
+                .and_then(|error| retry_after(&error, retries, super::new_id()));
+            let Some(wait) = wait
+                .filter(|wait| !is_stopping && *wait <= RETRIES.saturating_sub(began.elapsed()))
+            else {
+                return;
+            };
+            is_stopping = timeout(wait, self.stop.notified()).await.is_ok();
+            if is_stopping {
+                // The spans that wait are sent after one more attempt.
+                self.stop.notify_one();
+            }
+        }
     }
 
     /// Exchanges a used buffer for the body of the next request.
@@ -189,7 +216,7 @@ impl Collector {
         }
     }
 
-    async fn send(&self, channel: &mut Channel, body: Bytes) -> Result<(), Status> {
+    async fn send(&self, channel: &mut Channel, body: Bytes) -> Result<Option<Rejected>, Status> {
         let mut request = Request::new(Body::new(Full::new(body)));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(EXPORT);
@@ -197,16 +224,56 @@ impl Collector {
         headers.clone_from(&self.headers);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         headers.insert(TE, HeaderValue::from_static("trailers"));
-        let failed = |error| Status::from_error(Box::new(error));
+        // A connection that fails or breaks is worth another attempt.
+        let failed = |error| Status::unavailable(Status::from_error(Box::new(error)).message());
         poll_fn(|cx| channel.poll_ready(cx)).await.map_err(failed)?;
         let (head, rest) = channel.call(request).await.map_err(failed)?.into_parts();
-        let rest = timeout(REQUEST, rest.collect()).await;
-        let rest = rest.map_err(|_| Status::deadline_exceeded("the response does not end"))??;
+        let rest = timeout(REQUEST, Limited::new(rest, RESPONSE_BYTES_MAX).collect()).await;
+        let rest = rest.map_err(|_| Status::deadline_exceeded("the response does not end"))?;
+        let rest = rest.map_err(Status::from_error)?;
         match Status::from_header_map(rest.trailers().unwrap_or(&head.headers)) {
-            Some(status) if status.code() == Code::Ok => Ok(()),
+            Some(status) if status.code() == Code::Ok => {
+                Ok(rest.to_bytes().get(PREFIX.len()..).and_then(rejected))
+            }
             Some(status) => Err(status),
             None => Err(Status::unknown(format!("not gRPC: HTTP {}", head.status))),
         }
+    }
+}
+
+/// What was logged about the collector.
+#[derive(Debug, Default)]
+struct Report {
+    is_failing: bool,
+    /// When rejected spans were last logged, and their number since the start.
+    rejected: (Option<Instant>, i64),
+}
+
+impl Report {
+    fn note(&mut self, address: &str, sent: &Result<Option<Rejected>, Status>) {
+        match sent {
+            Err(error) if !self.is_failing => tracing::warn!(
+                address,
+                error = error.message(),
+                "failed to send spans; check --distributed-tracing-address"
+            ),
+            Ok(Some(Rejected { spans, reason })) => {
+                let (logged, total) = &mut self.rejected;
+                *total = total.saturating_add(*spans);
+                if logged.is_none_or(|at| at.elapsed() >= LOG_AGAIN) {
+                    *logged = Some(Instant::now());
+                    tracing::warn!(
+                        address,
+                        spans,
+                        total = *total,
+                        reason,
+                        "the collector rejected spans, or warns about them"
+                    );
+                }
+            }
+            _ => {}
+        }
+        self.is_failing = sent.is_err();
     }
 }
 

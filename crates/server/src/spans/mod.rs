@@ -2,6 +2,7 @@
 
 mod collector;
 mod otlp;
+mod responses;
 
 use std::cell::RefCell;
 use std::sync::Arc;
