@@ -19,8 +19,14 @@ use tokio::time::Instant;
 /// Held bytes above which a hold is evicted, and for how long its client must have read nothing.
 const EVICTIONS: [(usize, Duration); 2] = [
     (2 * READ_BYTES_MAX, Duration::from_secs(2)),
-    (3 * READ_BYTES_MAX, Duration::from_millis(250)),
+    (5 * READ_BYTES_MAX / 2, Duration::from_millis(250)),
 ];
+/// Held bytes above which the oldest large hold is evicted at once.
+const HELD_BYTES_MAX: usize = 3 * READ_BYTES_MAX;
+/// Up to this size a hold is small: all clients that read have such ones for a moment.
+const SMALL_BYTES_MAX: usize = 128 * 1024;
+/// Added to the number of a small hold.
+const SMALL: u64 = 1 << 63;
 
 /// The budget of a server. A clone is another handle to it.
 #[derive(Clone, Debug, Default)]
@@ -30,13 +36,12 @@ pub struct Budget(Arc<Account>);
 struct Account {
     /// The sum of all holds. Changed only under the lock.
     held_bytes: AtomicUsize,
-    evicted: AtomicUsize,
     holds: Mutex<Holds>,
 }
 
 #[derive(Debug, Default)]
 struct Holds {
-    /// By their numbers, so the oldest is the first.
+    /// By their numbers, so the large ones come first, and among each kind the oldest.
     all: BTreeMap<u64, Held>,
     last_number: u64,
 }
@@ -63,18 +68,13 @@ impl Budget {
         self.0.held_bytes.load(Ordering::Relaxed)
     }
 
-    /// The number of holds that were evicted since the start.
-    #[must_use]
-    pub fn evicted(&self) -> usize {
-        self.0.evicted.load(Ordering::Relaxed)
-    }
-
     /// Charges bytes for a client that has read until now. `waker` is woken if the hold is evicted.
     #[must_use]
     pub fn hold(&self, bytes: usize, waker: &Waker) -> Hold {
         let mut holds = self.0.holds.lock();
         holds.last_number += 1;
-        let (number, since, waker) = (holds.last_number, Instant::now(), waker.clone());
+        let number = holds.last_number + if bytes <= SMALL_BYTES_MAX { SMALL } else { 0 };
+        let (since, waker) = (Instant::now(), waker.clone());
         holds.all.insert(
             number,
             Held {
@@ -98,21 +98,21 @@ impl Account {
         let held_bytes = || self.held_bytes.load(Ordering::Relaxed);
         while held_bytes() > EVICTIONS[0].0 {
             let mut holds = self.holds.lock();
-            let is_due = |held: &Held| {
+            let is_due = |(number, held): &(&u64, &Held)| {
                 let stalled = held.since.elapsed();
-                (EVICTIONS.iter()).any(|(bytes, time)| held_bytes() > *bytes && stalled >= *time)
+                let exceeds =
+                    |(bytes, time): &(usize, Duration)| held_bytes() > *bytes && stalled >= *time;
+                EVICTIONS.iter().any(exceeds) || (held_bytes() > HELD_BYTES_MAX && **number < SMALL)
             };
-            let Some(oldest) = holds
-                .all
-                .first_entry()
-                .filter(|oldest| is_due(oldest.get()))
-            else {
+            let oldest = [0, SMALL]
+                .into_iter()
+                .filter_map(|from| holds.all.range(from..).next());
+            let due = oldest.filter(is_due).map(|(number, _)| *number).next();
+            let Some(oldest) = due.and_then(|number| holds.all.remove(&number)) else {
                 return;
             };
-            let oldest = oldest.remove();
             self.held_bytes.fetch_sub(oldest.bytes, Ordering::Relaxed);
             drop(holds);
-            self.evicted.fetch_add(1, Ordering::Relaxed);
             oldest.waker.wake();
         }
     }
@@ -184,15 +184,18 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_longest_stalled_are_evicted_and_sooner_the_more_is_held() {
         let budget = Budget::default();
+        let small = budget.hold(0, Waker::noop());
         let old = holds(&budget, 7);
-        assert_eq!(kept(&old), [true; 7], "all have just read");
+        assert_eq!(kept(&old), [false, true, true, true, true, true, true]);
+        assert!(small.renew(0), "its client has just read");
+        drop(small);
         tokio::time::advance(EVICTIONS[1].1).await;
         let mut new = holds(&budget, 1);
-        assert_eq!(kept(&old), [false, false, true, true, true, true, true]);
+        assert_eq!(kept(&old), [false, false, false, true, true, true, true]);
         tokio::time::advance(EVICTIONS[0].1).await;
         new.extend(holds(&budget, 1));
         assert_eq!(kept(&old), [false, false, false, false, false, true, true]);
-        assert_eq!((kept(&new), budget.evicted()), (vec![true; 2], 5));
+        assert_eq!(kept(&new), [true; 2]);
         drop((old, new));
         assert_eq!(budget.held_bytes(), 0);
     }

@@ -7,6 +7,7 @@ use crate::{Method, Steps, Token};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::fmt;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
@@ -119,6 +120,8 @@ pub struct Caller {
     pub common_name: Option<String>,
     /// Whether the client runs on this machine.
     pub is_local: bool,
+    /// Bytes of large responses that its calls have made, and that are not queued for its socket yet.
+    pub unsent_bytes: AtomicUsize,
     /// The API version of the first call, cached because later calls usually have the same.
     version: OnceLock<KnownVersion>,
     first_token: OnceLock<Token>,
@@ -145,6 +148,7 @@ impl Caller {
             address,
             common_name,
             is_local,
+            unsent_bytes: AtomicUsize::new(0),
             version: OnceLock::new(),
             first_token: OnceLock::new(),
             token: Mutex::default(),

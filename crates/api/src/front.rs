@@ -4,9 +4,6 @@
 //! checks of etcd in their order: learner, API version, leader. The services for locks, elections
 //! and health are implemented in this crate for any backend. The backend implements all others.
 
-#[path = "budget.rs"]
-pub(crate) mod budget;
-
 use crate::activity::Activity;
 use crate::audit::Audit;
 use crate::leader::{LeaderLoss, LeaderLosses};

@@ -12,6 +12,7 @@
 mod activity;
 mod audit;
 mod backend;
+mod budget;
 mod call;
 mod coordination;
 mod front;
@@ -33,8 +34,10 @@ mod watches;
 
 pub use audit::{Audit, AuditEvents};
 pub use backend::{
-    Answer, Backend, LongRange, Messages, Pulled, RangeAnswer, RangeChunks, WatchStream,
+    Answer, Backend, LongRange, Messages, NextPiece, Opened, Pieces, Pulled, RangeAnswer,
+    RangeChunks, WatchStream,
 };
+pub use budget::{Budget, Hold};
 pub use call::{Call, Caller, Credentials, Origin, TraceContext};
 pub use front::{Front, Options};
 pub use leader::LeaderLoss;

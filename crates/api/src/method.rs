@@ -228,5 +228,3 @@ mod tests {
         }
     }
 }
-pub use crate::backend::{NextPiece, Opened, Pieces};
-pub use crate::front::budget::{Budget, Hold};

@@ -423,12 +423,10 @@ pub const RANGE_STEP_ENTRIES: usize = 1_024;
 /// Bytes of values that are compared at once to order a range by value; 16 bytes of each value if
 /// that is more.
 pub const RANGE_SORT_BYTES: usize = 8 * 1024 * 1024;
-/// Bytes reserved for each key of a range while it is sorted by something other than its key.
-pub const RANGE_SORT_ENTRY_BYTES: usize = 80;
-/// Ranges that are sorted so at the same time.
+/// Ranges that are sorted by something other than their keys at the same time.
 pub const RANGE_SORTS_MAX: usize = 2;
-/// Bytes of long responses that were read and not written to a socket yet, of all clients together.
-/// Beyond that, each reader has at most one piece in flight.
+/// Bytes that responses hold while they wait for their clients, of all together. Beyond that they keep nothing
+/// that can be read again.
 pub const READ_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Reads that wait for the medium at the same time; further ones wait for these.
 pub const COLD_READS_MAX: usize = 16;
@@ -635,8 +633,6 @@ pub const TIMELINE_SECONDS: i64 = 600;
 /// Earlier minutes with a write whose revision is remembered: a week of them.
 pub const TIMELINE_MINUTES_MAX: usize = 7 * 24 * 60;
 
-/// Users whose denied requests are counted.
-pub const DENIED_USERS_MAX: usize = 1_000;
 /// Addresses whose logins are queued, and whose wrong passwords are remembered.
 pub const FAILING_ADDRESSES_MAX: usize = 10_000;
 /// Passwords from one address that is slowed down that wait to be checked; further ones are rejected.

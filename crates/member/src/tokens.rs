@@ -11,6 +11,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tenet_base::Index;
 
+/// Tokens that are kept. Beyond that the oldest ends.
+const TOKENS_MAX: usize = if cfg!(test) { 1_000 } else { 500_000 };
+
 /// The registry of tokens. Shared by the applier and the callers' threads.
 #[derive(Debug)]
 pub struct Tokens {
@@ -105,7 +108,13 @@ impl Tokens {
             ends_ms: AtomicU64::new(now_ms + self.ttl_ms),
             has_ended: AtomicBool::new(false),
         };
-        self.by_index.write().insert(index, Arc::new(assigned));
+        let mut tokens = self.by_index.write();
+        tokens.insert(index, Arc::new(assigned));
+        if tokens.len() > TOKENS_MAX
+            && let Some((_, oldest)) = tokens.pop_first()
+        {
+            oldest.has_ended.store(true, Ordering::Relaxed);
+        }
         self.newest.fetch_max(index.get(), Ordering::Relaxed);
     }
 
@@ -157,6 +166,15 @@ fn index_of(token: &[u8]) -> Option<Index> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_oldest_token_ends_when_there_are_too_many() {
+        let tokens = Tokens::new(1_000);
+        tokens.assign("a.0", "ann");
+        let oldest = tokens.find(b"a.0").expect("assigned");
+        (1..=TOKENS_MAX).for_each(|index| tokens.assign(&format!("a.{index}"), "ann"));
+        assert_eq!((tokens.count(), tokens.user(&oldest)), (TOKENS_MAX, None));
+    }
 
     fn user(tokens: &Tokens, text: &[u8]) -> Option<Arc<str>> {
         let token = tokens.find(text)?;

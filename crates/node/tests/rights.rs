@@ -365,7 +365,7 @@ impl Server {
         let mut out = Vec::new();
         loop {
             match watches.pull(Waker::noop(), usize::MAX, &mut out) {
-                Ok(Pulled::Part) => {}
+                Ok(Pulled::Part | Pulled::Long) => {}
                 Ok(Pulled::All) => break,
                 Ok(Pulled::Cold) => match watches.pull_waiting(usize::MAX).await {
                     Ok((later, more)) => {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use std::iter::Peekable;
 use tenet_api::{LongRange, NextPiece, Pieces, RangeChunks, Status};
+use tenet_base::limits::READ_BYTES_MAX;
 use tenet_client::RangeStream;
 use tenet_proto::etcdserverpb::RangeResponse;
 use tenet_proto::mvccpb::KeyValue;
@@ -50,9 +51,11 @@ impl Pieces for Received {
         self.kvs_bytes
     }
 
-    /// The key-values share the buffer that they were received in.
+    /// The key-values share the buffer that they were received in. A very long response counts only in part,
+    /// or it would be evicted by itself whenever its client pauses.
     fn held_bytes(&self) -> usize {
-        self.kvs_bytes as usize + self.kvs.len() * size_of::<KeyValue>()
+        let bytes = self.kvs_bytes as usize + self.kvs.len() * size_of::<KeyValue>();
+        bytes.min(READ_BYTES_MAX / 2)
     }
 
     fn next(&mut self, bytes_max: usize) -> NextPiece<'_> {

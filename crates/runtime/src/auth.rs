@@ -1,12 +1,10 @@
 //! Users, roles and tokens in the node API.
 
 use crate::node::Node;
-use parking_lot::Mutex;
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tenet_base::Index;
-use tenet_base::limits::DENIED_USERS_MAX;
 use tenet_member::{AuthInfo, IssuedToken, Write};
 use tenet_mvcc::View;
 use tenet_proto::ApiError;
@@ -20,28 +18,15 @@ use tenet_state::Response;
 /// Time between two looks whether an entry is applied.
 const APPLIED_LOOK: Duration = Duration::from_millis(2);
 
-/// The requests that were denied, by user.
+/// The number of denied requests. Anybody may read it, so it names no user.
 #[derive(Debug, Default)]
-pub(crate) struct Denials(Mutex<BTreeMap<Arc<str>, u64>>);
-
-impl Denials {
-    fn count(&self, user: &Arc<str>) {
-        let mut users = self.0.lock();
-        if users.len() < DENIED_USERS_MAX || users.contains_key(user) {
-            *users.entry(Arc::clone(user)).or_default() += 1;
-        }
-    }
-}
+pub(crate) struct Denials(AtomicU64);
 
 impl Node {
-    /// The number of denied requests of each user.
+    /// The number of denied requests.
     #[must_use]
-    pub fn denials(&self) -> Vec<(Arc<str>, u64)> {
-        let users = self.denied_requests().0.lock();
-        users
-            .iter()
-            .map(|(user, n)| (Arc::clone(user), *n))
-            .collect()
+    pub fn denials(&self) -> u64 {
+        self.denied_requests().0.load(Ordering::Relaxed)
     }
 
     /// Counts and logs a request for which its user has no right.
@@ -50,7 +35,7 @@ impl Node {
         let Some(user) = who.name() else {
             return;
         };
-        self.denied_requests().count(user);
+        self.denied_requests().0.fetch_add(1, Ordering::Relaxed);
         tracing::warn!(
             "user-name" = &**user,
             request,

@@ -10,6 +10,11 @@ use tenet_member::corruption::OwnHash;
 use tenet_member::{ApplyInput, Frontend, Outcome};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{HashKvRequest, HashKvResponse, HashResponse};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// Hashes that are computed at once on request. Further ones wait, and cost nothing if their clients leave.
+const HASHES_MAX: usize = 4;
+static TURNS: Semaphore = Semaphore::const_new(HASHES_MAX);
 
 impl Node {
     /// The hash of the key-values up to a revision.
@@ -17,7 +22,8 @@ impl Node {
     /// # Errors
     /// A compacted or future revision.
     pub async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
-        self.hash_with(move |frontend| frontend.hash_kv(&request))
+        let turn = turn().await?;
+        self.hash_with(move |frontend| (frontend.hash_kv(&request), turn).0)
             .await?
             .map_err(read_error)
     }
@@ -35,12 +41,13 @@ impl Node {
     /// # Errors
     /// If the member stops meanwhile.
     pub async fn hash(&self) -> Result<HashResponse, ApiError> {
+        let turn = turn().await?;
         let Ok(Outcome::Hash(job)) = self.ask_applier(ApplyInput::Hash).await else {
             return Err(ApiError::Stopped);
         };
         let header = Some(self.header());
         let begin = Instant::now();
-        let hash = on_other_thread(move || job.run()).await?;
+        let hash = on_other_thread(move || (job.run(), turn).0).await?;
         self.metrics().hashes.record(begin.elapsed());
         Ok(HashResponse { header, hash })
     }
@@ -54,6 +61,11 @@ impl Node {
         self.metrics().revision_hashes.record(begin.elapsed());
         Ok(hashed)
     }
+}
+
+/// A turn, which has to be kept until the hash is done, even if its client has gone.
+async fn turn() -> Result<SemaphorePermit<'static>, ApiError> {
+    TURNS.acquire().await.map_err(|_| ApiError::Stopped)
 }
 
 async fn on_other_thread<T: Send + 'static>(

@@ -1,5 +1,6 @@
 //! Streams with many watches, which are routed to and end together.
 
+use super::super::hub::ROUTED_VISITS_MAX;
 use super::*;
 use tenet_base::limits::{WATCH_ROUTED_PER_LOCK_MAX, WATCH_STEP_WATCHERS};
 
@@ -81,4 +82,64 @@ fn cancelled_lagging_watches_are_forgotten_and_do_not_hold_progress_back() {
     let all = responses(&mut session);
     assert!(all.iter().all(|response| response.events.is_empty()));
     assert_eq!(all.last().unwrap().watch_id, -1);
+}
+
+#[test]
+fn a_crowd_that_overloads_routing_reads_the_history_and_misses_nothing() {
+    const WATCHES: usize = 5_000;
+    const CHANGES: usize = 1_400;
+    // With 7 changes in a revision, the overload begins in the middle of one.
+    for per_revision in [1, 7] {
+        let mut world = World::new(1);
+        let [mut crowd, mut member, mut other] = [(); 3].map(|()| world.hub.open());
+        for number in 0..WATCHES {
+            let create = WatchCreateRequest {
+                key: format!("b{number}").into(),
+                range_end: "z".into(),
+                ..WatchCreateRequest::default()
+            };
+            let session = if number == 0 { &mut member } else { &mut crowd };
+            send(session, RequestUnion::CreateRequest(create));
+        }
+        watch_key(&mut other, "a", &AuthInfo::Member);
+        let puts = Vec::from_iter((0..CHANGES).map(|n| (format!("m{n}").into(), Some("v".into()))));
+        for ops in puts.chunks(per_revision) {
+            world.write(world.state.revision().get() + 1, ops);
+        }
+        world.put_each(&["a"], 1);
+        world.publish();
+        let visits = || world.hub.0.hub.lock().visits;
+        assert!(
+            visits() < ROUTED_VISITS_MAX + 4 * WATCHES as u64,
+            "{}",
+            visits()
+        );
+        assert_eq!(world.hub.counts().lagging, WATCHES as u64);
+        let events =
+            |session| Vec::from_iter(responses(session).into_iter().flat_map(|one| one.events));
+        assert_eq!(events(&mut member), world.events[..CHANGES]);
+        assert_eq!(events(&mut other), world.events[CHANGES..]);
+        world.put_each(&["m"], 1);
+        world.publish();
+        assert!(world.hub.0.hub.lock().visits <= 2, "only one has rejoined");
+    }
+}
+
+#[test]
+fn long_keys_of_all_streams_have_a_limit() {
+    let world = World::new(1);
+    let create = WatchCreateRequest {
+        key: vec![b'k'; 1 << 20].into(),
+        ..WatchCreateRequest::default()
+    };
+    let open = || {
+        let mut session = world.hub.open();
+        send(&mut session, RequestUnion::CreateRequest(create.clone()));
+        (!responses(&mut session)[0].canceled).then_some(session)
+    };
+    let mut sessions = Vec::from_iter(std::iter::from_fn(open).take(100));
+    assert_eq!(sessions.len(), 64);
+    watch_key(&mut sessions[0], "short", &AuthInfo::Member);
+    sessions.pop();
+    assert!(open().is_some());
 }

@@ -49,3 +49,35 @@ fn a_response_ends_with_the_revision_that_fills_it() {
         }
     }
 }
+
+#[test]
+fn a_long_revision_is_sent_and_cut_as_a_short_one() {
+    let mut world = World::new(1);
+    let write_all = |world: &mut World, value: Option<Bytes>| {
+        let all = Vec::from_iter((0..120).map(|key| (key.to_string().into(), value.clone())));
+        world.write(world.state.revision().get() + 1, &all);
+        world.publish();
+    };
+    write_all(&mut world, Some(vec![b'v'; 150].into()));
+    for fragment in [false, true] {
+        let open = |world: &World, is_frugal| {
+            let request_union = Some(RequestUnion::CreateRequest(WatchCreateRequest {
+                key: "1".into(),
+                range_end: "9".into(),
+                prev_kv: true,
+                fragment,
+                ..WatchCreateRequest::default()
+            }));
+            let mut session = world.hub.open();
+            session.set_frugal(is_frugal);
+            session.request(WatchRequest { request_union }, &AuthInfo::Member);
+            responses(&mut session);
+            session
+        };
+        let [mut short, mut long] = [false, true].map(|is_frugal| open(&world, is_frugal));
+        write_all(&mut world, Some(vec![b'w'; 150].into()));
+        let pulled = long.pull_parted(Waker::noop(), 1, ReadMode::Cached, &mut Vec::new());
+        assert_eq!(pulled, Pulled::Long);
+        assert_eq!(responses(&mut long), responses(&mut short));
+    }
+}

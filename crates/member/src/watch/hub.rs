@@ -26,6 +26,8 @@ pub(super) const ROUTED_VISITS_MAX: u64 = 2_000_000;
 const CROWD_WATCHERS_MIN: usize = 64;
 /// Bytes of changes that a watcher may still miss when it rejoins. They are read under the lock.
 const GAP_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Watches of all streams together.
+const WATCHES_MAX: usize = 4_000_000;
 /// Bytes of its key and its range end that a watch may always have,
 const KEY_BYTES_FREE: usize = 512;
 /// and further ones of all watches together.
@@ -255,9 +257,10 @@ impl Hub {
         self.next_epoch
     }
 
-    /// Whether the keys of another watcher fit.
+    /// Whether another watcher and its keys fit.
     pub(super) fn has_room_for(&self, interest: &Interest) -> bool {
-        self.key_bytes + counted_bytes(interest) <= KEY_BYTES_MAX
+        self.watchers.len() < WATCHES_MAX
+            && self.key_bytes + counted_bytes(interest) <= KEY_BYTES_MAX
     }
 
     /// Registers a watcher for changes from revision `from` on. It lags if some of them are routed

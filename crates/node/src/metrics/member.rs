@@ -148,7 +148,7 @@ fn collect_state(node: &Node, page: &mut Page, local: MemberId) {
     page.counter(
         "tenet_auth_denied_total",
         "Requests for which the user had no right.",
-        node.denials().iter().map(|(_, count)| count).sum(),
+        node.denials(),
     );
     for alarm in &state.cluster.alarms {
         let id = MemberId(alarm.member_id).to_string();

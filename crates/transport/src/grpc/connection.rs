@@ -9,6 +9,7 @@
 use super::budget::Budget;
 use super::calls::Calls;
 use super::head::{Head, Rejection};
+use super::holding::Holding;
 use super::inbound::uncompressed_message;
 use super::turns::{Turn, Turns};
 use super::waker::LocalWaker;
@@ -17,9 +18,10 @@ use super::{dispatch, outbound, reflection};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tenet_api::{Backend, Caller, Front, Method};
+use tenet_api::{Backend, Caller, Front, Method, Status};
 use tenet_base::limits;
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
 use tenet_proto::nested::range_key;
@@ -34,6 +36,9 @@ const TURN_CALLS_MAX: usize = 512;
 /// Maximum number of calls that start together. It is small, because the size of the responses is
 /// known only once the calls have run.
 const STARTS_MAX: usize = 32;
+/// Unsent bytes of a connection that are not charged to the budget. While that is used up, no further calls
+/// start beyond them.
+const OWN_UNSENT_BYTES: usize = 512 * 1024;
 /// Time for the last frames of a connection to leave.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 
@@ -216,6 +221,7 @@ struct Driver<B, S, C, F> {
     /// Those that have started; `None` while the connection waits for its turn to start any.
     turn_starts: Option<u32>,
     turn: Turn,
+    holding: Holding,
 }
 
 impl<B, S, C, F> Driver<B, S, C, F>
@@ -245,6 +251,7 @@ where
             turn_calls: 0,
             turn_starts: None,
             turn: Turn::default(),
+            holding: Holding::default(),
         }
     }
 
@@ -299,11 +306,30 @@ where
         }
         self.run_calls(cx);
         self.calls.trim();
+        let unsent_bytes = self.connection.unsent_bytes();
         let written = self.connection.poll_write(cx);
+        if self.charge(unsent_bytes, cx).is_err() {
+            let text =
+                "client does not read, and memory for responses is short; closing the connection";
+            tracing::warn!(remote = self.link.caller.address, "{text}");
+            return Poll::Ready(Close::AtOnce);
+        }
         if (has_turn && !reads) || self.may_start() {
             cx.waker().wake_by_ref();
         }
         written.map(|ended| self.close(&ended))
+    }
+
+    /// Charges what a write has left of `before_bytes`. Fails if the connection was evicted.
+    #[inline]
+    fn charge(&mut self, before_bytes: usize, cx: &Context<'_>) -> Result<(), Status> {
+        if before_bytes <= OWN_UNSENT_BYTES {
+            self.holding.release();
+            return Ok(());
+        }
+        let bytes = self.connection.unsent_bytes();
+        let held = (bytes.saturating_sub(OWN_UNSENT_BYTES), bytes < before_bytes);
+        self.holding.wait(self.link.server.front.budget(), held, cx)
     }
 
     fn close(&self, ended: &Ended) -> Close {
@@ -320,7 +346,10 @@ where
 
     /// Whether so many bytes of responses are unsent that no further calls start.
     fn is_behind(&self) -> bool {
-        self.connection.unsent_bytes() > limits::CONNECTION_UNSENT_BYTES_MAX
+        let bytes = self.connection.unsent_bytes();
+        let in_calls = self.link.caller.unsent_bytes.load(Ordering::Relaxed);
+        bytes + in_calls > limits::CONNECTION_UNSENT_BYTES_MAX
+            || (bytes > OWN_UNSENT_BYTES && self.link.server.front.budget().is_used_up())
     }
 
     fn may_start(&self) -> bool {

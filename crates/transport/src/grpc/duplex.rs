@@ -11,7 +11,7 @@
 //! nothing is read for a session that takes no requests.
 
 use super::exchange::Exchange;
-use super::long::holding::Holding;
+use super::holding::Holding;
 use super::outbox::Outbox;
 use super::sides::{Incoming, Outgoing, Received};
 use prost::Message;

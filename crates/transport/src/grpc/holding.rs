@@ -1,11 +1,13 @@
 //! What a call or a connection is charged while its client does not read.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Context;
-use tenet_api::{Budget, Hold, Status};
+use tenet_api::{Budget, Caller, Hold, Status};
 
 /// The hold of one sender. It has none while its client reads.
 #[derive(Debug, Default)]
-pub(crate) struct Holding(Option<Hold>);
+pub(super) struct Holding(Option<Hold>);
 
 impl Holding {
     /// Charges the bytes that wait for the client. `has_read` says whether it has taken some since the last
@@ -13,7 +15,7 @@ impl Holding {
     ///
     /// # Errors
     /// If the hold was evicted. The task is woken for that.
-    pub(crate) fn wait(
+    pub(super) fn wait(
         &mut self,
         budget: &Budget,
         (bytes, has_read): (usize, bool),
@@ -30,7 +32,23 @@ impl Holding {
     }
 
     #[inline]
-    pub(crate) fn release(&mut self) {
+    pub(super) fn release(&mut self) {
         self.0 = None;
+    }
+}
+
+/// Counts a whole response as unsent on its connection, where further calls wait if there are many.
+pub(super) struct Unsent(Arc<Caller>, usize);
+
+impl Unsent {
+    pub(super) fn new(caller: &Arc<Caller>, bytes: usize) -> Unsent {
+        caller.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Unsent(Arc::clone(caller), bytes)
+    }
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        self.0.unsent_bytes.fetch_sub(self.1, Ordering::Relaxed);
     }
 }

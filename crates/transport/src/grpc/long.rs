@@ -8,15 +8,12 @@
 //! If reading fails, the call ends with an error status in the middle of the message, so a client
 //! cannot take the received part for a complete response.
 
-#[path = "holding.rs"]
-pub(super) mod holding;
-
 use super::exchange::{Exchange, fits};
 use super::frames::{Gzipped, put_prefix};
+use super::holding::{Holding, Unsent};
 use super::inbound::PREFIX_BYTES;
 use super::sides::{Gone, Incoming, Outgoing};
 use bytes::{Buf as _, BufMut, Bytes, BytesMut};
-use holding::Holding;
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use std::future::{Future, poll_fn};
@@ -158,7 +155,12 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
         budget: &Budget,
         mut framed: Bytes,
     ) -> Result<(), Status> {
-        let (sending, held_bytes) = (&mut Sending::new(budget), framed.len());
+        // A very long message counts only in part, or it would be evicted by itself whenever its client pauses.
+        let (sending, held_bytes) = (
+            &mut Sending::new(budget),
+            framed.len().min(READ_BYTES_MAX / 2),
+        );
+        let _unsent = Unsent::new(&self.call.caller, framed.len());
         self.send_part(sending, &mut framed, held_bytes).await
     }
 

@@ -19,6 +19,7 @@ mod duplex;
 mod exchange;
 mod frames;
 mod head;
+mod holding;
 mod inbound;
 mod keep_alive;
 mod long;

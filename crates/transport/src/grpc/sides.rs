@@ -47,14 +47,14 @@ pub(crate) trait Outgoing: Send {
         false
     }
 
-    /// Sends one message. A long one waits for the client.
+    /// Sends one short message. It waits only if the stream has much queued.
     fn send(&mut self, message: Bytes) -> impl Future<Output = Result<(), Gone>> + Send;
 
     /// Ready while the client reads.
     fn poll_window(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Gone>>;
 
-    /// Sends as much of `part` as the client reads. Ready once all of it is sent. Parts of a message
-    /// end after its prefix or between two of its fields.
+    /// Sends as much of `part` as the client reads. Ready once all of it is sent. No part ends within the
+    /// prefix of a message.
     fn poll_part(&mut self, cx: &mut Context<'_>, part: &mut Bytes) -> Poll<Result<(), Gone>>;
 
     /// Ends the response.

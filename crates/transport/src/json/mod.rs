@@ -3,7 +3,7 @@
 //! etcd's gateway is a gRPC client of its own server. Here the messages are translated too, but
 //! nothing is sent: a call runs in the same steps as one of a gRPC client
 //! ([`crate::grpc::Exchange`]), and only the two sides of its stream differ ([`input`], [`output`]).
-//! The call runs inside the response: it is polled only while the client reads, and dropped when
+//! The call runs inside the response: it goes on only while the client reads, and dropped when
 //! the client has gone.
 
 mod head;

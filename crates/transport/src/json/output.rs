@@ -1,14 +1,14 @@
 //! The sending side of a call with JSON.
 //!
-//! It translates the frames that a gRPC client would get. They are taken from here before the call
-//! is polled again ([`super::running`]), so nothing has to be woken when there is room.
+//! It translates the frames that a gRPC client would get. They are taken from here after each poll of
+//! the call, until that has a task of its own ([`super::running`]); only then are wakers needed.
 
 use crate::grpc::{Gone, Outgoing, PREFIX_BYTES};
 use bytes::{Buf as _, Bytes};
 use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker, ready};
 use tenet_api::Status;
 use tenet_api::json::{Form, Writer};
 use tenet_base::limits::JSON_UNSENT_BYTES;
@@ -20,6 +20,16 @@ pub(super) struct Unsent {
     pub(super) json: Vec<u8>,
     /// The end of the call.
     pub(super) status: Option<Status>,
+    /// The call, while it waits for room.
+    pub(super) writer: Option<Waker>,
+    /// The response, while it waits for a call that has its own task.
+    pub(super) reader: Option<Waker>,
+}
+
+impl Unsent {
+    pub(super) fn is_full(&self) -> bool {
+        self.json.len() >= JSON_UNSENT_BYTES
+    }
 }
 
 /// The sending side.
@@ -45,15 +55,14 @@ impl Output {
         (output, unsent)
     }
 
-    fn has_room(&self) -> bool {
-        self.unsent.lock().json.len() < JSON_UNSENT_BYTES
-    }
-
-    /// Translates frames. Fails if they do not fit the form.
-    fn write(&mut self, mut frames: Bytes) -> Result<(), Gone> {
+    /// Translates frames while there is room. Fails if they do not fit the form.
+    fn write(&mut self, frames: &mut Bytes) -> Result<(), Gone> {
         let mut unsent = self.unsent.lock();
-        let json = &mut unsent.json;
-        while !frames.is_empty() {
+        if let Some(reader) = unsent.reader.take() {
+            reader.wake();
+        }
+        while !frames.is_empty() && !unsent.is_full() {
+            let json = &mut unsent.json;
             let (mut writer, missing) = match self.message.take() {
                 Some(message) => message,
                 None => {
@@ -65,7 +74,7 @@ impl Output {
                     (Writer::begin(self.form, self.is_stream, json), len)
                 }
             };
-            let part = frames.split_to(missing.min(frames.len()));
+            let part = frames.split_to(missing.min(frames.len()).min(JSON_UNSENT_BYTES));
             if writer.fields(&part, json).is_err() {
                 let text = "the response has no JSON form";
                 unsent.status = Some(Status::new(Code::Internal, text));
@@ -94,24 +103,26 @@ impl Outgoing for Output {
         Poll::Pending
     }
 
-    async fn send(&mut self, message: Bytes) -> Result<(), Gone> {
+    async fn send(&mut self, mut message: Bytes) -> Result<(), Gone> {
         debug_assert!(message.len() >= PREFIX_BYTES);
-        poll_fn(|cx| self.poll_window(cx)).await?;
-        self.write(message)
+        poll_fn(|cx| self.poll_part(cx, &mut message)).await
     }
 
-    fn poll_window(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Gone>> {
-        match self.has_room() {
-            true => Poll::Ready(Ok(())),
-            false => Poll::Pending,
-        }
-    }
-
-    fn poll_part(&mut self, _: &mut Context<'_>, part: &mut Bytes) -> Poll<Result<(), Gone>> {
-        if !self.has_room() {
+    fn poll_window(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Gone>> {
+        let mut unsent = self.unsent.lock();
+        if unsent.is_full() {
+            unsent.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        Poll::Ready(self.write(std::mem::take(part)))
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_part(&mut self, cx: &mut Context<'_>, part: &mut Bytes) -> Poll<Result<(), Gone>> {
+        while !part.is_empty() {
+            ready!(self.poll_window(cx))?;
+            self.write(part)?;
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn finish(&mut self, status: &Status) {

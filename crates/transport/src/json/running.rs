@@ -15,18 +15,21 @@ use std::task::{Context, Poll, ready};
 use tenet_api::Status;
 use tenet_proto::Code;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 
 /// The header with the content type of the translated response.
 const TRANSLATED_TYPE: HeaderName = HeaderName::from_static("grpc-metadata-content-type");
 
 type Call = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A running call. It runs only while it is polled.
+/// A running call. It runs only while it is polled, until it first has to wait for its client. Then it gets a task,
+/// since nobody polls a response that is not read, and the call must notice when its memory is evicted.
 pub(crate) struct Running {
     call: Call,
     unsent: Arc<Mutex<Unsent>>,
     pub(super) is_stream: bool,
     has_ended: bool,
+    has_task: bool,
 }
 
 /// What a call has sent since the last time.
@@ -43,6 +46,7 @@ impl Running {
             unsent,
             is_stream,
             has_ended: false,
+            has_task: false,
         }
     }
 
@@ -51,6 +55,18 @@ impl Running {
         self.has_ended = self.call.as_mut().poll(cx).is_ready();
         let mut unsent = self.unsent.lock();
         let json = std::mem::take(&mut unsent.json);
+        if let Some(writer) = unsent.writer.take() {
+            writer.wake();
+            if !self.has_ended && !std::mem::replace(&mut self.has_task, true) {
+                let mut task = JoinSet::new();
+                task.spawn(std::mem::replace(&mut self.call, Box::pin(async {})));
+                // Dropping the set ends the call.
+                self.call = Box::pin(async move { drop(task.join_all().await) });
+            }
+        }
+        if self.has_task {
+            unsent.reader = Some(cx.waker().clone());
+        }
         let status = self
             .has_ended
             .then(|| unsent.status.take().unwrap_or(Status::CANCELED));
