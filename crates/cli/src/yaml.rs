@@ -113,7 +113,7 @@ fn build(file: &[u8]) -> Result<Node, YamlError> {
     parser.set_input(file);
     let mut builder = Builder::default();
     loop {
-        let event = parser.parse().map_err(|error| parser_error(&error))?;
+        let event = parser.parse().map_err(|error| parser_error(&error, file))?;
         if let EventData::DocumentEnd { .. } | EventData::StreamEnd = event.data {
             return Ok(builder.root.unwrap_or(Node::Null));
         }
@@ -127,13 +127,19 @@ fn build(file: &[u8]) -> Result<Node, YamlError> {
     }
 }
 
-fn parser_error(error: &libyaml_safer::Error) -> YamlError {
-    match error.problem_mark() {
-        Some(mark) => YamlError::Syntax {
-            line: mark.line + 1,
-            reason: error.problem().to_owned(),
-        },
-        None => YamlError::Encoding,
+fn parser_error(error: &libyaml_safer::Error, file: &[u8]) -> YamlError {
+    let Some(mark) = error.problem_mark() else {
+        return YamlError::Encoding;
+    };
+    let line = file.split(|byte| *byte == b'\n').nth(mark.line as usize);
+    let first = line.and_then(|line| line.iter().find(|byte| **byte != b' '));
+    let reason = match first {
+        Some(b'\t') => "the line is indented with a tab; YAML allows only spaces",
+        _ => error.problem(),
+    };
+    YamlError::Syntax {
+        line: mark.line + 1,
+        reason: reason.to_owned(),
     }
 }
 
@@ -410,7 +416,7 @@ mod tests {
             ("{", "line "),
             ("a: *x", "line 1: "),
             ("[a]: 1", "line 1: "),
-            ("a: 1\n\tb: 2", "line 2: "),
+            ("a:\n\tb: 2", "line 2: the line is indented with a tab"),
             ("a: \"b\\", "line "),
             ("a: 1\nb: [!c, d]", "line 2: "),
         ] {

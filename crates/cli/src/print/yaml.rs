@@ -17,7 +17,8 @@ pub fn write(out: &mut impl Write, value: &Value) -> Result<()> {
         Value::Object(object) if !object.is_empty() => members(out, object, 0, false),
         Value::Array(items) if !items.is_empty() => elements(out, items, 0),
         _ => {
-            scalar(out, value, 0)?;
+            // libyaml takes no lines of a text at the margin.
+            scalar(out, value, 2)?;
             out.write_all(b"\n")
         }
     }
