@@ -75,7 +75,8 @@ mod tests {
 
     fn with_open(ids: &[u32]) -> Arc<Mutex<Streams>> {
         let mut streams = Streams::new(Output::new());
-        ids.iter().for_each(|id| streams.open(StreamId(*id), true));
+        ids.iter()
+            .for_each(|id| streams.open(StreamId(*id), true, None));
         Arc::new(Mutex::new(streams))
     }
 

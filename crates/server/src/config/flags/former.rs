@@ -35,12 +35,10 @@ const fn gated(name: &'static str) -> Flag {
 }
 
 static ENABLE_V2: Flag = Flag::new("enable-v2", Kind::Bool, "false", "Serve the API v2.")
-    .in_file()
     .no_effect("the API v2 is never served, as in etcd 3.6 and later")
     .hidden();
 
 static PROXY: Flag = Flag::new("proxy", Kind::Text, "off", "Run as a proxy for the API v2.")
-    .in_file()
     .refused("the proxy for the API v2 is gone; use `tenet grpc-proxy` or `tenet gateway`")
     .hidden();
 
