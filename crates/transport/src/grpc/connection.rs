@@ -39,6 +39,8 @@ const STARTS_MAX: usize = 32;
 /// Unsent bytes of a connection that are not charged to the budget. While that is used up, no further calls
 /// start beyond them.
 const OWN_UNSENT_BYTES: usize = 512 * 1024;
+/// The same together with the large responses that its calls hold.
+const SCARCE_UNSENT_BYTES: usize = 8 * 1024 * 1024;
 /// Time for the last frames of a connection to leave.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 
@@ -347,9 +349,17 @@ where
     /// Whether so many bytes of responses are unsent that no further calls start.
     fn is_behind(&self) -> bool {
         let bytes = self.connection.unsent_bytes();
-        let in_calls = self.link.caller.unsent_bytes.load(Ordering::Relaxed);
-        bytes + in_calls > limits::CONNECTION_UNSENT_BYTES_MAX
-            || (bytes > OWN_UNSENT_BYTES && self.link.server.front.budget().is_used_up())
+        let is_used_up = || self.link.server.front.budget().is_used_up();
+        self.has_too_much_with(bytes) || (bytes > OWN_UNSENT_BYTES && is_used_up())
+    }
+
+    /// Whether the large responses that its calls hold, with so many queued bytes, keep further calls waiting.
+    #[inline]
+    fn has_too_much_with(&self, queued_bytes: usize) -> bool {
+        let bytes = queued_bytes + self.link.caller.unsent_bytes.load(Ordering::Relaxed);
+        bytes > SCARCE_UNSENT_BYTES
+            && (bytes > limits::CONNECTION_UNSENT_BYTES_MAX
+                || self.link.server.front.budget().is_used_up())
     }
 
     fn may_start(&self) -> bool {
@@ -384,6 +394,9 @@ where
     fn start_calls(&mut self) {
         self.announce_ranges();
         for _ in 0..STARTS_MAX {
+            if self.has_too_much_with(0) {
+                return;
+            }
             let Some((request, body, mut responder)) = self.connection.accept() else {
                 return;
             };
