@@ -118,6 +118,14 @@ impl<'a> Record<'a> {
         if self.observers.audit.is_some() {
             self.audited = self.audited(call, backend).map(Box::new);
         }
+        // A campaign may wait for days, and the log of slow requests does not show its value.
+        if call.method == Method::ElectionCampaign
+            && self.audited.is_none()
+            && self.traced.is_none()
+            && let Some((_, request)) = &mut self.request
+        {
+            *request = Bytes::new();
+        }
     }
 
     #[cold]

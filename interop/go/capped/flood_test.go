@@ -166,6 +166,7 @@ func TestEveryMethodUnread(t *testing.T) {
 					if !isKnown {
 						t.Fatal("add its most costly requests to floods")
 					}
+					s.rest(t)
 					flood.run(t, s, method)
 				})
 				if !passed && s.peakBytes() == 0 {

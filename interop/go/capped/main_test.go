@@ -64,9 +64,22 @@ func start(t *testing.T, flags ...string) *capped {
 func (s *capped) proc(name string) string { return fmt.Sprintf("/proc/%d/%s", s.ProcessID(), name) }
 
 // peakBytes returns the most resident memory that the server has had, or 0 once it has ended.
-func (s *capped) peakBytes() int64 {
+func (s *capped) peakBytes() int64 { return s.statusBytes("VmHWM:") }
+
+// rest waits until the server has returned most of the memory of its last load, which takes it a few seconds.
+func (s *capped) rest(t *testing.T) {
+	t.Helper()
+	server.Eventually(t, "memory is returned", func() error {
+		if bytes := s.statusBytes("VmRSS:"); bytes > capBytes*2/5 {
+			return fmt.Errorf("%d MB are resident", bytes/1e6)
+		}
+		return nil
+	})
+}
+
+func (s *capped) statusBytes(name string) int64 {
 	status, _ := os.ReadFile(s.proc("status"))
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	_, rest, _ := strings.Cut(string(status), name)
 	var kilobytes int64
 	fmt.Sscan(rest, &kilobytes)
 	return kilobytes * 1024

@@ -82,7 +82,7 @@ async fn campaign<B: Backend>(
     if let [own, ..] = found(&entered.responses[0]) {
         rev = own.create_revision;
         if own.value != request.value {
-            let proclaimed = proclaim_as(keys, &key, rev, lease, request.value).await;
+            let proclaimed = proclaim_as(keys, &key, rev, lease, request.value.clone()).await;
             if let Err(failure) = proclaimed {
                 // As in etcd, the key is gone before the caller gets the error.
                 let _ = give_up(keys, &key, rev).await;
@@ -91,6 +91,9 @@ async fn campaign<B: Backend>(
             }
         }
     }
+    // Many may wait for long, so no value is kept. The name shares its memory with one.
+    let (name, header) = (Bytes::copy_from_slice(&request.name), entered.header);
+    drop((request, entered));
     if let Err(failure) = wait_for_turn(keys, &prefix, rev).await {
         // As in etcd, the key is kept, and the next campaign with this lease finds it.
         retreat.cancel();
@@ -98,9 +101,9 @@ async fn campaign<B: Backend>(
     }
     retreat.cancel();
     Ok(CampaignResponse {
-        header: entered.header,
+        header,
         leader: Some(LeaderKey {
-            name: request.name,
+            name,
             key,
             rev,
             lease,

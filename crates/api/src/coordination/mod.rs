@@ -228,6 +228,7 @@ async fn wait_for_turn<B: Backend>(
     loop {
         let mut youngest = one_by_creation(prefix, SortOrder::Descend);
         youngest.max_create_revision = revision - 1;
+        youngest.keys_only = true;
         let found = keys.range(youngest).await?;
         let Some(before) = found.kvs.into_iter().next() else {
             return Ok(());
