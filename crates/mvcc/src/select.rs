@@ -235,7 +235,7 @@ mod tests {
             assert_eq!(examined, expected);
             let item = Rc::new(());
             selection.run(|_, _| {
-                assert!(Rc::strong_count(&item) <= held_keys_max(&plan).min(10));
+                assert!(Rc::strong_count(&item) <= Lowest::<()>::new(&plan).len_max().min(10));
                 Rc::clone(&item)
             });
         }
