@@ -18,11 +18,13 @@ use tokio::time::Instant;
 
 /// Held bytes above which a hold is evicted, and for how long its client must have read nothing.
 const EVICTIONS: [(usize, Duration); 2] = [
-    (2 * READ_BYTES_MAX, Duration::from_secs(2)),
-    (5 * READ_BYTES_MAX / 2, Duration::from_millis(250)),
+    (3 * READ_BYTES_MAX / 2, Duration::from_secs(2)),
+    (7 * READ_BYTES_MAX / 4, Duration::from_millis(250)),
 ];
 /// Held bytes above which the oldest large hold is evicted at once.
-const HELD_BYTES_MAX: usize = 3 * READ_BYTES_MAX;
+const HELD_BYTES_MAX: usize = 2 * READ_BYTES_MAX;
+/// Bytes of evicted holds whose owners have not freed them yet, above which no further large one is admitted.
+const EVICTED_BYTES_MAX: usize = READ_BYTES_MAX / 2;
 /// Up to this size a hold is small: all clients that read have such ones for a moment.
 const SMALL_BYTES_MAX: usize = 128 * 1024;
 /// Added to the number of a small hold.
@@ -44,6 +46,9 @@ struct Holds {
     /// By their numbers, so the large ones come first, and among each kind the oldest.
     all: BTreeMap<u64, Held>,
     last_number: u64,
+    /// The bytes of those that were evicted and still exist, by their numbers, and their sum.
+    evicted: BTreeMap<u64, usize>,
+    evicted_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -66,6 +71,13 @@ impl Budget {
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         self.0.held_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether a response that holds nothing yet may take a hold. An evicted call frees its memory only when it
+    /// runs, and a thousand calls that were woken together may all run before it.
+    #[must_use]
+    pub fn admits(&self, bytes: usize) -> bool {
+        bytes <= SMALL_BYTES_MAX || self.0.holds.lock().evicted_bytes <= EVICTED_BYTES_MAX
     }
 
     /// Charges bytes for a client that has read until now. `waker` is woken if the hold is evicted.
@@ -108,9 +120,11 @@ impl Account {
                 .into_iter()
                 .filter_map(|from| holds.all.range(from..).next());
             let due = oldest.filter(is_due).map(|(number, _)| *number).next();
-            let Some(oldest) = due.and_then(|number| holds.all.remove(&number)) else {
+            let Some((number, oldest)) = due.and_then(|due| holds.all.remove_entry(&due)) else {
                 return;
             };
+            holds.evicted.insert(number, oldest.bytes);
+            holds.evicted_bytes += oldest.bytes;
             self.held_bytes.fetch_sub(oldest.bytes, Ordering::Relaxed);
             drop(holds);
             oldest.waker.wake();
@@ -148,6 +162,8 @@ impl Hold {
 impl Drop for Hold {
     fn drop(&mut self) {
         let mut holds = self.account.holds.lock();
+        let evicted = holds.evicted.remove(&self.number);
+        holds.evicted_bytes -= evicted.unwrap_or(0);
         let held = holds.all.remove(&self.number);
         let bytes = held.as_ref().map_or(0, |held| held.bytes);
         self.account.held_bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -160,7 +176,7 @@ impl Drop for Hold {
 mod tests {
     use super::*;
 
-    const PART: usize = READ_BYTES_MAX / 2;
+    const PART: usize = READ_BYTES_MAX / 4;
 
     fn holds(budget: &Budget, count: usize) -> Vec<Hold> {
         Vec::from_iter((0..count).map(|_| budget.hold(PART, Waker::noop())))
@@ -173,30 +189,39 @@ mod tests {
     #[test]
     fn a_hold_counts_until_it_is_dropped() {
         let budget = Budget::default();
-        let mut both = holds(&budget, 2);
+        let mut all = holds(&budget, 4);
         assert!(budget.is_used_up());
-        assert!(both[0].renew(1));
-        assert_eq!(budget.held_bytes(), PART + 1);
-        both.clear();
+        assert!(all[0].renew(1));
+        assert_eq!(budget.held_bytes(), 3 * PART + 1);
+        all.clear();
         assert_eq!(budget.held_bytes(), 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_stalled_are_evicted_and_sooner_the_more_is_held() {
+        for (stalled, left) in [
+            (Duration::ZERO, 8),
+            (EVICTIONS[1].1, 7),
+            (EVICTIONS[0].1, 6),
+        ] {
+            let budget = Budget::default();
+            let old = holds(&budget, 8);
+            tokio::time::advance(stalled).await;
+            let new = holds(&budget, 1);
+            assert_eq!(budget.held_bytes(), left * PART);
+            assert_eq!(kept(&old), Vec::from_iter((0..8).map(|at| at > 8 - left)));
+            assert_eq!(kept(&new), [true]);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_holds_are_not_admitted_until_the_evicted_ones_are_freed() {
         let budget = Budget::default();
         let small = budget.hold(0, Waker::noop());
-        let old = holds(&budget, 7);
-        assert_eq!(kept(&old), [false, true, true, true, true, true, true]);
+        let mut all = holds(&budget, 11);
         assert!(small.renew(0), "its client has just read");
-        drop(small);
-        tokio::time::advance(EVICTIONS[1].1).await;
-        let mut new = holds(&budget, 1);
-        assert_eq!(kept(&old), [false, false, false, true, true, true, true]);
-        tokio::time::advance(EVICTIONS[0].1).await;
-        new.extend(holds(&budget, 1));
-        assert_eq!(kept(&old), [false, false, false, false, false, true, true]);
-        assert_eq!(kept(&new), [true; 2]);
-        drop((old, new));
-        assert_eq!(budget.held_bytes(), 0);
+        assert!(!budget.admits(PART) && budget.admits(SMALL_BYTES_MAX));
+        all.retain(|hold| hold.renew(PART));
+        assert!(budget.admits(PART));
     }
 }

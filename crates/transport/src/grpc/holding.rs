@@ -14,7 +14,7 @@ impl Holding {
     /// call.
     ///
     /// # Errors
-    /// If the hold was evicted. The task is woken for that.
+    /// If the hold is not admitted, or was evicted. The task is woken for that.
     pub(super) fn wait(
         &mut self,
         budget: &Budget,
@@ -25,6 +25,7 @@ impl Holding {
             Some(hold) if !has_read => {
                 return hold.renew(bytes).then_some(()).ok_or(Status::UNREAD);
             }
+            None if !budget.admits(bytes) => return Err(Status::UNREAD),
             _ => self.release(),
         }
         self.0 = Some(budget.hold(bytes, cx.waker()));
