@@ -17,6 +17,7 @@
 use crate::boot::FOUNDING_TERM;
 use crate::boot_error::BootError;
 use crate::etcd_directory::{has_database, is_source_of, leave_note};
+use crate::force_new_cluster::is_change;
 use crate::identity::Identity;
 use tenet_base::disk::{DiskOp, DiskView, FilePath};
 use tenet_base::{Index, Term};
@@ -141,7 +142,9 @@ fn open_whole_log(
     };
     let in_log = newest_position(&log.positions);
     // The first start may have ended between the creation of the log and that of the store.
-    let is_unused = in_log.is_zero() && log.hard_state.term <= FOUNDING_TERM.get();
+    let is_unused = in_log.is_zero()
+        && log.hard_state.term <= FOUNDING_TERM.get()
+        && log.entries.iter().all(is_change);
     if !has_store && !is_unused {
         Err(BootError::NoStore { store })
     } else if !in_log.is_zero() {

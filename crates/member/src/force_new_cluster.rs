@@ -193,7 +193,8 @@ fn append_removals(opened: &mut tenet_wal::Opened, state: &State, members: &BTre
     ));
 }
 
-fn is_change(entry: &Entry) -> bool {
+/// Whether an entry changes the members.
+pub(crate) fn is_change(entry: &Entry) -> bool {
     entry.entry_type == EntryType::ConfChange as i32
 }
 

@@ -313,11 +313,15 @@ async fn the_wal_directory_may_contain_lost_and_found() {
 async fn a_log_without_a_store_is_refused_and_left_alone() {
     let dir = tempfile::tempdir().unwrap();
     let node = start(&options(dir.path())).unwrap();
+    node.ready().await;
     node.stop().await;
     drop(node);
     std::fs::remove_dir_all(dir.path().join("data/member/store")).unwrap();
     let refused = start(&options(dir.path())).unwrap_err().to_string();
-    assert!(refused.contains("member/wal has a log, but"), "{refused}");
+    assert!(
+        refused.contains("a log, but neither member/store"),
+        "{refused}"
+    );
     assert!(!dir.path().join("data/member/store").exists());
 }
 

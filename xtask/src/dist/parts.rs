@@ -57,6 +57,11 @@ fn describe(
 
 fn component(kind: &str, (name, version): Release<'_>, license: &str) -> Value {
     let link = format!("pkg:cargo/{name}@{version}");
+    let license = match (name, license) {
+        // Its manifest names only the file that has the text.
+        ("libyaml-safer", "") => "MIT",
+        _ => license,
+    };
     // An old form of "or".
     let license = license.replace('/', " OR ");
     json!({

@@ -390,5 +390,8 @@ fn a_directory_without_a_usable_database_is_refused() {
     disk.run_to_idle();
     assert!(EtcdDirectory::find(&disk, &options).unwrap().is_none());
     let error = boot::<Nobody>(&disk, &options).unwrap_err().to_string();
-    assert!(error.contains("nor a database of etcd is there"), "{error}");
+    assert!(
+        error.contains("neither member/store nor a database"),
+        "{error}"
+    );
 }

@@ -55,7 +55,7 @@ fn an_old_log_and_that_of_another_member_are_refused() {
     };
     for (log, cause) in [
         (run(&options(), &writes[..20]), "but the store has applied"),
-        (run(&other, &writes), "but the store to member"),
+        (run(&other, &writes), "but member/store to member"),
     ] {
         let mut disk = run(&options(), &writes);
         copy_log(&mut disk, &log);
