@@ -203,12 +203,14 @@ impl<B: Backend> Front<B> {
         request: M::Request,
     ) -> Result<M::Response, Status> {
         let call = outer.derived(origin, M::METHOD);
-        let (since, encoded) = (Instant::now(), request.encode_to_vec().into());
+        // The clone shares its keys and values.
+        let (since, described) = (Instant::now(), request.clone());
         let result = self.run::<M>(&call, request).await;
         let took = since.elapsed();
         if took > self.0.slow.threshold {
             let steps = call.steps.times(since.into_std(), took);
             let response = result.as_ref().ok().map(describe::<M>);
+            let encoded = described.encode_to_vec().into();
             self.0.slow.add(&call, took, steps, &encoded, response);
         }
         result
