@@ -144,7 +144,7 @@ func TestLongResponsesEqualEtcds(t *testing.T) {
 	s := start(t)
 	reference, tested := server.RawOf(t, etcd), s.stalled(t)
 	for _, isUsedUp := range []bool{false, true} {
-		want, got := longResponses(t, reference), longResponses(t, tested)
+		want, got := longResponses(t, reference, false), longResponses(t, tested, true)
 		if len(got) != len(want) {
 			t.Fatalf("%d responses, want %d", len(got), len(want))
 		}
@@ -161,7 +161,8 @@ func TestLongResponsesEqualEtcds(t *testing.T) {
 }
 
 // longResponses writes keys, and returns the responses to calls and watches of them, without the ids of the server.
-func longResponses(t *testing.T, connection *grpc.ClientConn) (all []proto.Message) {
+// The last watch can start after its events. That is not asked of etcd, which then does not always send the same.
+func longResponses(t *testing.T, connection *grpc.ClientConn, fromPast bool) (all []proto.Message) {
 	kv, ctx, large := pb.NewKVClient(connection), within(t), grpc.MaxCallRecvMsgSize(1<<30)
 	add := func(response proto.Message, err error) {
 		t.Helper()
@@ -188,10 +189,16 @@ func longResponses(t *testing.T, connection *grpc.ClientConn) (all []proto.Messa
 	fragmented := watchUnder("a/")
 	fragmented.Fragment = true
 	streams := []pb.Watch_WatchClient{watch(t, connection, watchUnder("a/")), watch(t, connection, fragmented)}
+	if !fromPast {
+		streams = append(streams, watch(t, connection, fragmented))
+	}
 	deleted, err := kv.Txn(ctx, txnOf(deleteUnder("a/"), keys), large)
 	add(deleted, err)
-	fragmented.StartRevision = deleted.Header.Revision
-	for _, stream := range append(streams, watch(t, connection, fragmented)) {
+	if fromPast {
+		fragmented.StartRevision = deleted.Header.Revision
+		streams = append(streams, watch(t, connection, fragmented))
+	}
+	for _, stream := range streams {
 		for isFragment := true; isFragment; {
 			response, err := stream.Recv()
 			add(response, err)
