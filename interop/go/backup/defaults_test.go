@@ -69,7 +69,7 @@ func TestACopyOfTheNoteSaysWhereTheDataIs(t *testing.T) {
 		{"snapshot", "list", note},
 		{"hashkv", note},
 	} {
-		if got := run(t, tested.util, args...); got.code == 0 || !strings.Contains(lastLine(got.stderr), "member/store") {
+		if got := run(t, tested.util, args...); got.code != 1 || !strings.Contains(lastLine(got.stderr), "member/store") {
 			t.Errorf("%v: %v", args, got)
 		}
 	}

@@ -195,11 +195,11 @@ func servesOrRefuses(t *testing.T, s *server.Server, wanted string) (refusal str
 }
 
 // startOn makes a directory of these parts, and starts a server there.
-func startOn(t *testing.T, tested side, chosen ...part) (refusal string) {
+func startOn(t *testing.T, tested side, flags []string, chosen ...part) (refusal string) {
 	t.Helper()
 	// A learner without its leader serves after two election timeouts.
 	s := server.Unstarted(t, []string{tested.server}, server.Options{
-		Flags: []string{"--heartbeat-interval", "10", "--election-timeout", "50"},
+		Flags: append([]string{"--heartbeat-interval", "10", "--election-timeout", "50"}, flags...),
 	}).Members[0]
 	must(t, os.Mkdir(s.DataFolder(), 0o700))
 	wanted := ""
@@ -249,6 +249,11 @@ func TestEveryCombinationOfPartsIsServedWholeOrLeftAlone(t *testing.T) {
 		t.Skip("etcd has no store")
 	}
 	p := collectParts(t, tested)
+	t.Run("forced with a database ahead of the log", func(t *testing.T) {
+		if refusal := startOn(t, tested, []string{"--force-new-cluster"}, p.log["older"], p.database["present"]); refusal != "" {
+			t.Error(refusal)
+		}
+	})
 	for log := range p.log {
 		for store := range p.store {
 			for database := range p.database {
@@ -260,7 +265,7 @@ func TestEveryCombinationOfPartsIsServedWholeOrLeftAlone(t *testing.T) {
 					name := fmt.Sprintf("log %s,store %s,db %s,%d drafts", log, store, database, len(drafts.files))
 					t.Run(name, func(t *testing.T) {
 						t.Parallel()
-						refusal := startOn(t, tested, p.log[log], p.store[store], p.database[database], drafts)
+						refusal := startOn(t, tested, nil, p.log[log], p.store[store], p.database[database], drafts)
 						want, is := expected[[3]string{log, store, database}]
 						if is && ((want == "") != (refusal == "") || !strings.Contains(refusal, want)) {
 							t.Errorf("want %q, got %q", want, refusal)
