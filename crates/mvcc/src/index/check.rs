@@ -97,8 +97,12 @@ impl Check {
                 (depths[0] + 1, all)
             }
         };
-        if self.later_keys == later_before || stored.liveness_changed <= self.liveness_changed {
+        if self.later_keys == later_before {
             assert_eq!(stored, sum, "a wrong summary");
+        } else if stored.liveness_changed <= self.liveness_changed {
+            // The writer may be halfway through an update, and counts the new entry first.
+            let entries = sum.entries;
+            assert_eq!(Summary { entries, ..stored }, sum, "a wrong summary");
         }
         assert!(
             self.shape.overwrites == overwrites_before || child.overwritten.is_set(),
