@@ -2,7 +2,7 @@
 
 use tenet_client::proto::{
     AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
-    AuthUserChangePasswordRequest, AuthUserGrantRoleRequest, LeaseGrantRequest, RangeRequest,
+    AuthUserGrantRoleRequest, LeaseGrantRequest, RangeRequest,
 };
 use tenet_client::{Client, Config, Credentials, Error, KeyRange, WatchOptions};
 use tenet_proto::ApiError;
@@ -37,14 +37,10 @@ async fn add_user(client: &Client, name: &str) {
     client.user_grant_role(request).await.unwrap();
 }
 
-/// Makes the tokens of a user invalid, without changing its password.
-async fn end_tokens(root: &Client, name: &str) {
-    let request = AuthUserChangePasswordRequest {
-        name: name.to_owned(),
-        password: PASSWORD.to_owned(),
-        ..AuthUserChangePasswordRequest::default()
-    };
-    root.user_change_password(request).await.unwrap();
+/// Makes all tokens invalid. A change of the password would also end the user's watches.
+async fn end_tokens(root: &Client) {
+    root.auth_disable().await.unwrap();
+    root.auth_enable().await.unwrap();
 }
 
 #[tokio::test]
@@ -74,18 +70,18 @@ async fn calls_and_streams_go_on_when_tokens_end() {
     let mut keep_alive = client.keep_alive(client.lease_grant(lease).await.unwrap().id);
     assert!(soon(keep_alive.next()).await.is_some());
     for _ in 0..2 {
-        end_tokens(&root, "u").await;
+        end_tokens(&root).await;
         let revision = put(&client, "k", "v").await;
         assert_eq!(revisions(&mut watch).await, [revision]);
-        end_tokens(&root, "u").await;
+        end_tokens(&root).await;
         let whole = client.range_stream(read()).await.unwrap().collect().await;
         assert_eq!(whole.unwrap().count, 1);
-        end_tokens(&root, "u").await;
+        end_tokens(&root).await;
         // The stream of the first watch is open, with a token that has ended.
         soon(client.watch(options())).await.unwrap();
     }
     assert!(keep_alive.is_alive());
-    end_tokens(&root, "root").await;
+    end_tokens(&root).await;
     assert!(
         root.snapshot()
             .await
