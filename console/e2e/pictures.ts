@@ -1,4 +1,4 @@
-// Creates the pictures of docs/lab.md: `npm run pictures`. Needs ffmpeg.
+// Creates the pictures of docs/start/lab.md: `npm run pictures`. Needs ffmpeg.
 //
 // The page's clock is advanced frame by frame, so that the speed of the machine does not matter.
 

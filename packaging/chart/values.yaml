@@ -1,7 +1,7 @@
 # The image that packaging/image has written, in a registry or loaded on every node.
 image: tenet:0.1.0
 
-# Number of members, each on a node of its own. See "Change the number of members" in docs/kubernetes.md.
+# Number of members, each on a node of its own. See "Change the number of members" in docs/build/kubernetes.md.
 members: 3
 
 # More flags for every member, such as --quota-backend-bytes=8589934592.

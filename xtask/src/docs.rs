@@ -21,12 +21,12 @@ const PARTS: &[Part] = &[
         text: crate_table,
     },
     Part {
-        document: "COMPATIBILITY.md",
+        document: "docs/reference/compatibility.md",
         name: "rpcs",
         text: |_| tenet_api::policy::markdown(),
     },
     Part {
-        document: "COMPATIBILITY.md",
+        document: "docs/reference/compatibility.md",
         name: "flags",
         text: |_| tenet_server::config::compatibility_markdown(),
     },

@@ -44,7 +44,7 @@ type Chore = (
 const CHORES: &[Chore] = &[
     (
         "tidy",
-        "check the rules of STYLE.md that can be automated",
+        "check the rules of docs/internals/style.md that can be automated",
         tidy::run,
     ),
     (

@@ -1,5 +1,5 @@
-//! Checks the rules of STYLE.md that can be automated: the dependencies of crates, the first line
-//! and length of files, and texts that must not occur. This also runs as a test.
+//! Checks the rules of docs/internals/style.md that can be automated: the dependencies of crates,
+//! the first line and length of files, and texts that must not occur. This also runs as a test.
 
 mod edges;
 mod files;

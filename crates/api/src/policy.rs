@@ -1,7 +1,8 @@
 //! The policy table: for each method its effect, its requirements and its limits.
 //!
 //! The match in [`Method::policy`] has no default, so a method without a row does not compile.
-//! Admission, the log of slow requests and the table of RPCs in COMPATIBILITY.md use the rows.
+//! Admission, the log of slow requests and the table of RPCs in docs/reference/compatibility.md
+//! use the rows.
 
 use crate::Method;
 use crate::slow::{self, Describe};
@@ -192,7 +193,7 @@ impl Method {
     }
 }
 
-/// The table of all RPCs, for COMPATIBILITY.md.
+/// The table of all RPCs, for docs/reference/compatibility.md.
 #[must_use]
 pub fn markdown() -> String {
     let mut out = String::from(

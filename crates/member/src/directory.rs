@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! member/wal/                 the WAL, in etcd's format; `--wal-dir` moves it
-//! member/store/               the state, see `docs/store-format.md`
+//! member/store/               the state, see `docs/internals/store-format.md`
 //! member/ballast              reserved space for a full disk, see `space`
 //! member/wal/ballast.tmp      the same, if the WAL is on another file system
 //! member/snap/db              a text for operators; etcd's tools fail to open it

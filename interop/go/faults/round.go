@@ -2,7 +2,7 @@
 // members: kills, pauses, hanging disks, clock jumps, and a network of proxies that partitions,
 // blocks one direction, delays and resets connections.
 //
-// The operations of the clients are recorded as a history for other checkers (docs/histories.md).
+// The operations of the clients are recorded as a history for other checkers (docs/internals/histories.md).
 // This package checks only that the members stay alive, that each of them serves at the end, and
 // that they have the same data.
 package faults

@@ -271,7 +271,7 @@ func TestRangeStreamParts(t *testing.T) {
 	wantSizes("a future revision of an empty range", sizes(&pb.RangeRequest{Revision: b.base}), 0)
 }
 
-// COMPATIBILITY.md describes what etcd 3.7.1 does with more keys than the first part holds.
+// docs/reference/compatibility.md describes what etcd 3.7.1 does with more keys than the first part holds.
 func TestRangeStreamSortedWithoutAnOrder(t *testing.T) {
 	b := newBench(t)
 	b.put("a=3", "b=1", "c=2")

@@ -1,5 +1,5 @@
 // Package lines defines the format of recorded histories: one JSON object on each line, as
-// described in docs/histories.md. It does not check their content.
+// described in docs/internals/histories.md. It does not check their content.
 package lines
 
 import (

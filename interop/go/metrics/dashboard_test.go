@@ -24,7 +24,7 @@ type dashboard struct {
 // TestTheDashboardShowsMetricsThatExist checks each query of our dashboard: Prometheus can parse it,
 // and members have its metrics.
 func TestTheDashboardShowsMetricsThatExist(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/grafana.json")
+	text, err := os.ReadFile("../../../docs/operate/grafana.json")
 	if err != nil {
 		t.Fatal(err)
 	}

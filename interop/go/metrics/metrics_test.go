@@ -28,7 +28,7 @@ import (
 )
 
 // manual lists the families that the server does not have.
-const manual = "../../../docs/monitoring.md"
+const manual = "../../../docs/operate/monitoring.md"
 
 type page map[string]*dto.MetricFamily
 

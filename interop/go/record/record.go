@@ -1,5 +1,5 @@
 // Package record records the operations and watches of concurrent clients, with their responses and
-// times, while faults are injected into the servers. It does not check them. docs/histories.md
+// times, while faults are injected into the servers. It does not check them. docs/internals/histories.md
 // describes the format.
 package record
 

@@ -12,7 +12,7 @@ import (
 
 // difference is an intended difference. Every other difference is a bug in Tenet.
 type difference struct {
-	// The words in COMPATIBILITY.md that give the reason.
+	// The words in docs/reference/compatibility.md that give the reason.
 	words string
 	// about selects the steps that the difference affects.
 	about func(step) bool

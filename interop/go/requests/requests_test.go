@@ -10,13 +10,13 @@ import (
 )
 
 func TestEveryDifferenceIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../../COMPATIBILITY.md")
+	text, err := os.ReadFile("../../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, meant := range differences {
 		if !strings.Contains(string(text), meant.words) {
-			t.Errorf("COMPATIBILITY.md does not have %q", meant.words)
+			t.Errorf("docs/reference/compatibility.md does not have %q", meant.words)
 		}
 	}
 }

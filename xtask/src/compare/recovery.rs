@@ -19,12 +19,12 @@ use crate::repo::Repo;
 /// What the document says about the group.
 pub(super) const METHOD: &str = "\
 The page cache is empty before each start, but for the one that follows the restore.
-The stores with millions of keys are the same files for all. Random keys, or the hot one, were overwritten until the index was written. They were killed with `kill -9` near their worst moment, before the next [flush with index](store-format.md#jobs): 580,000 overwrites of 1 kB later, 2.4 million of 76 bytes, or 480,000 of one key.
+The stores with millions of keys are the same files for all. Random keys, or the hot one, were overwritten until the index was written. They were killed with `kill -9` near their worst moment, before the next [flush with index](internals/store-format.md#jobs): 580,000 overwrites of 1 kB later, 2.4 million of 76 bytes, or 480,000 of one key.
 The cloud's disk is that of [lists](#lists), and comes with one core.
 For the long values each server takes 95,000 puts of 10 kB over 19,000 keys, is killed, and starts with that disk.
 The snapshot is one file for all, made by Tenet: a million puts of 500 bytes to random keys. Its restore and the start have both cores. Then a learner joins that member, on one of these cores.
 `etcdutl` copies the file, and etcd builds its index at the start. Tenet's restore builds the index.
-The directory of etcd has a million keys of 1 kB, and was made by `tenet util migrate`. Tenet [takes it over](from-etcd.md), and etcd just starts, both on two cores.
+The directory of etcd has a million keys of 1 kB, and was made by `tenet util migrate`. Tenet [takes it over](start/from-etcd.md), and etcd just starts, both on two cores.
 
 ";
 

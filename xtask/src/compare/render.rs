@@ -351,7 +351,7 @@ The last scenario has 100 puts under way, as in [fan-out](#fan-out). The load ge
 ";
 
 const PGO: &str = "\
-The binary of [`cargo xtask dist --pgo`](install.md#with-a-profile) against that of `cargo build --release`, measured like the [costs](#costs).
+The binary of [`cargo xtask dist --pgo`](start/install.md#with-a-profile) against that of `cargo build --release`, measured like the [costs](#costs).
 Its training has the same kinds of calls from the same load generator, with other keys, sizes and numbers of clients.
 ";
 

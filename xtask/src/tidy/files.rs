@@ -38,7 +38,7 @@ const RULES: [&str; 2] = ["ApiError::", ".policy()"];
 const LIMITS: &str = "crates/base/src/limits.rs";
 
 /// The document that names the modules with unsafe code.
-const STYLE: &str = "STYLE.md";
+const STYLE: &str = "docs/internals/style.md";
 
 /// Checks each file on its own.
 pub(super) fn check(files: &[TextFile]) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! File format of recorded histories, described in `docs/histories.md`.
+//! File format of recorded histories, described in `docs/internals/histories.md`.
 //!
 //! Each line is one JSON object. Times are nanoseconds of one clock; revision 0 means that the
 //! answer had none. The module checks only the syntax.
@@ -463,7 +463,7 @@ impl History {
     /// Parses the text of a file.
     ///
     /// # Errors
-    /// If a line does not have the format of `docs/histories.md`.
+    /// If a line does not have the format of `docs/internals/histories.md`.
     pub fn parse(text: &str) -> Result<History, ParseError> {
         let mut history = History::default();
         for (at, line) in text.lines().enumerate() {
@@ -547,7 +547,7 @@ mod tests {
 
     #[test]
     fn the_examples_of_the_documentation_are_parsed_and_written_unchanged() {
-        let document = include_str!("../../../../docs/histories.md");
+        let document = include_str!("../../../../docs/internals/histories.md");
         let lines: Vec<_> = document
             .lines()
             .filter(|line| line.starts_with("{\""))

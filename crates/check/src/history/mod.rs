@@ -3,8 +3,8 @@
 //!
 //! [`check`] searches for a sequential order of the requests that explains every answer about keys,
 //! transactions, leases and compaction. Then it checks the guarantees of watches against the writes
-//! in that order. `docs/histories.md` describes the format. [`Mutation`] breaks a correct history
-//! in a known way, to test the checkers.
+//! in that order. `docs/internals/histories.md` describes the format. [`Mutation`] breaks a
+//! correct history in a known way, to test the checkers.
 //!
 //! Nothing in a history is trusted, neither its revisions nor that it is well formed.
 

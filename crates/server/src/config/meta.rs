@@ -1,4 +1,5 @@
-//! The texts of `--help` and `--version`, and the lists of flags in COMPATIBILITY.md.
+//! The texts of `--help` and `--version`, and the lists of flags in
+//! docs/reference/compatibility.md.
 
 use tenet_cli::{docs, help as render};
 
@@ -64,7 +65,7 @@ pub(super) fn go_arch() -> &'static str {
     }
 }
 
-/// The lists of flags for COMPATIBILITY.md: effective, without effect, and refused.
+/// The lists of flags for docs/reference/compatibility.md: effective, without effect, and refused.
 #[must_use]
 pub fn compatibility_markdown() -> String {
     docs::effect_lists(flags::GROUPS, "ETCD")
