@@ -8,7 +8,6 @@
 compile_error!("known bugs are not for releases: build without the feature `instrumented`");
 
 pub mod cache_lines;
-pub mod copy;
 pub mod cores;
 pub mod counters;
 pub mod crc;
@@ -18,7 +17,6 @@ pub mod ids;
 pub mod incidents;
 pub mod key_head;
 pub mod limits;
-pub mod long_pass;
 pub mod memory_disk;
 pub mod memory_drafts;
 pub mod search;

@@ -473,13 +473,6 @@ pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
 /// Bytes of a file of the store that are sent to the disk at a time before their sync: so many for each
 /// millisecond that a sync of a small file takes.
 pub const STORE_WRITE_BACK_BYTES: u64 = 256 * 1024;
-/// Time after which a thread in the background leaves its core, at the end of a step,
-pub const BACKGROUND_TURN_US: u64 = 150;
-/// and for how long. Linux adds 50 µs, which are needed: a virtual machine may take 20 µs to set the
-/// timer, and a thread whose timer has expired by then keeps its core.
-pub const BACKGROUND_PAUSE_US: u64 = 10;
-/// Records or entries of the index in one step of a pass over all keys, for a hash or a snapshot.
-pub const PASS_STEP_RECORDS: usize = 1024;
 /// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
 pub const WAL_SYNC_SLOW_MS: u64 = 10;
 /// They then rest so many times as long as their last step took,
@@ -572,8 +565,6 @@ pub const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;
 /// The newest values of a received snapshot that are left in the page cache. All of a large one would
 /// push out everything else that the machine uses.
 pub const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// The same on a virtual machine that hands its page cache back to its host.
-pub const SNAPSHOT_CACHED_RECLAIMED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// Values of a snapshot that stay in memory once its disk takes no more, in the hope that there is space
 /// by the time of its flush. A snapshot that needs more is given up.
 pub const SNAPSHOT_UNWRITTEN_BYTES_MAX: u64 = 128 * 1024 * 1024;

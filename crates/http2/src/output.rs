@@ -4,7 +4,6 @@ use crate::frame::{
     HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, PREFACE, Reason, StreamId, flag, kind,
 };
 use crate::hpack::{Encoder, Fields};
-use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{
     CONNECTION_CONTROL_BYTES_MAX, CONNECTION_FRAMED_BYTES, RESPONSE_PIECE_BYTES,
 };
@@ -84,7 +83,7 @@ impl Output {
             stream,
         };
         self.bytes.extend_from_slice(&header.encode());
-        self.bytes.put_long(payload);
+        self.bytes.extend_from_slice(payload);
     }
 
     /// Adds DATA frames, which the windows must allow.

@@ -10,8 +10,6 @@ use crate::hash::kept_records;
 use crate::record::bucket_key;
 use std::ops::ControlFlow;
 use std::sync::{Mutex, PoisonError};
-use tenet_base::limits::PASS_STEP_RECORDS;
-use tenet_base::long_pass::in_steps;
 use tenet_store::{ReadAhead, ReadError, RecordInfo, RecordSet, Rev};
 
 /// The entries of one view.
@@ -54,7 +52,7 @@ impl Export {
 
     /// All entries in revision order, without their values.
     pub(crate) fn infos(&self) -> impl Iterator<Item = RecordInfo> + '_ {
-        let infos = in_steps(self.store.scan_infos(Rev::MIN), PASS_STEP_RECORDS);
+        let infos = self.store.scan_infos(Rev::MIN);
         infos.filter(|info| self.shows(info))
     }
 

@@ -18,15 +18,14 @@
 //!
 //! A hash is computed from the checksums of the records, so no value is read.
 
-use crate::index::{Entry, LEAF_ENTRIES_FULL, Leaves, Tree};
+use crate::index::{Entry, Leaves, Tree};
 use crate::record;
 use crate::record::named;
 use crate::request::KvHash;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use tenet_base::crc::{self, Combiner};
-use tenet_base::limits::{COMPACTION_HASHES_MAX, PASS_STEP_RECORDS};
-use tenet_base::long_pass::{end_step, in_steps};
+use tenet_base::limits::COMPACTION_HASHES_MAX;
 use tenet_store::{RecordInfo, RecordSet, Rev, View};
 
 /// The name of etcd's bucket, with which each hash begins.
@@ -89,7 +88,7 @@ impl VisibleRecords {
             records: RecordSet::default(),
             any: false,
         };
-        for leaf in in_steps(Leaves::new(tree), PASS_STEP_RECORDS / LEAF_ENTRIES_FULL) {
+        for leaf in Leaves::new(tree) {
             leaf.for_each(|_, entry, head| {
                 if head {
                     visible.settle();
@@ -189,9 +188,7 @@ pub(crate) fn hash_kv(
         record.rev.main > compacted || (older.contains(record.place) && !record.tombstone)
     };
     let mut all = PartialHash::new(0..=at);
-    while !all.step(store, &mut { PASS_STEP_RECORDS }, includes) {
-        end_step();
-    }
+    all.step(store, &mut { usize::MAX }, includes);
     (PartialHash::join(&[&all], at, compacted), nothing_shown)
 }
 

@@ -120,13 +120,7 @@ impl Mvcc {
         let mut taken = ArrayVec::<_, PREFETCH_KEYS_MAX>::new();
         self.prefetch(keys.take(PREFETCH_KEYS_MAX).inspect(|key| taken.push(*key)));
         let head = |key: &&[u8]| Some(self.tree.head_by(key, Some(self.paths.peek(key)?))?.rev());
-        // Each costs a second search of its leaf. If the first keys are new, probably all are.
-        let (first, later) = taken.split_at(taken.len() / 4);
-        let mut found = Vec::from_iter(first.iter().filter_map(head));
-        if first.is_empty() || !found.is_empty() {
-            found.extend(later.iter().filter_map(head));
-        }
-        found
+        taken.iter().filter_map(head).collect()
     }
 
     /// Starts a transaction for the effects of one log entry. It must be ended with

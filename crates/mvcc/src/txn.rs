@@ -370,16 +370,6 @@ mod tests {
     }
 
     #[test]
-    fn no_revisions_are_guessed_for_a_group_that_begins_with_new_keys() {
-        let mut mvcc = Mvcc::default();
-        let mut txn = mvcc.begin();
-        txn.replace(b"a", b"", LeaseId(0));
-        txn.end();
-        let guesses = [b"abcd", b"bacd"].map(|keys| mvcc.prefetch_revisions(keys.chunks(1)).len());
-        assert_eq!(guesses, [1, 0]);
-    }
-
-    #[test]
     fn deleting_many_keys_takes_none_of_their_neighbours() {
         let key = |number: u64| Bytes::from(format!("{number:03}"));
         let (mut mvcc, mut rng) = (Mvcc::default(), SplitMix64::new(1));

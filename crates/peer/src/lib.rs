@@ -20,7 +20,6 @@ mod body;
 mod call;
 mod client;
 mod connect;
-mod eager;
 mod handler;
 mod headers;
 mod link;

@@ -80,12 +80,6 @@ impl Transport {
         }
     }
 
-    /// Like [`Transport::send`], but the caller writes to the streams that are idle, which saves the
-    /// wake-up of a worker. It does not block either.
-    pub fn send_eagerly(&self, messages: impl IntoIterator<Item = Message>) {
-        crate::eager::on_this_thread(|| self.send(messages));
-    }
-
     /// The preferred form of snapshots for a peer.
     #[must_use]
     pub fn snapshot_form(&self, id: MemberId) -> Form {
@@ -153,12 +147,6 @@ impl Transport {
                 "skipped removing already removed peer"
             );
         }
-    }
-
-    /// Removes all peers, before the members of a snapshot are added.
-    pub fn remove_all_peers(&self) {
-        let removed = std::mem::take(&mut self.0.members.write().peers);
-        drop(removed);
     }
 
     /// Changes the URLs of a peer.

@@ -1,9 +1,8 @@
 //! The hashes that clients and peers ask for.
 //!
-//! Each is a pass over all keys, so it takes [turns](crate::background::Turn) with the other threads. It
-//! keeps their priority, since a peer waits for it no longer than for any request.
+//! Each is a pass over all keys, on a blocking thread. That thread keeps its priority,
+//! since a peer waits for it no longer than for any request.
 
-use crate::background::in_turns;
 use crate::node::{Node, read_error};
 use std::time::Instant;
 use tenet_member::corruption::OwnHash;
@@ -71,6 +70,6 @@ async fn turn() -> Result<SemaphorePermit<'static>, ApiError> {
 async fn on_other_thread<T: Send + 'static>(
     hash: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    let hashed = tokio::task::spawn_blocking(|| in_turns(hash));
+    let hashed = tokio::task::spawn_blocking(hash);
     hashed.await.map_err(|_| ApiError::Stopped)
 }

@@ -113,20 +113,11 @@ impl Node {
         }
     }
 
-    /// Renews a lease on this member, waiting until it leads. Returns the TTL in seconds, or 0 if
-    /// the lease does not exist.
+    /// Renews leases on this member, waiting until it leads. Returns each TTL in seconds, or 0 if the
+    /// lease does not exist. Leases that can be renewed at once are not delayed by others that have to wait.
     ///
     /// # Errors
     /// If this member does not become leader in time, or the request times out.
-    pub async fn renew_here(&self, id: LeaseId) -> Result<i64, ApiError> {
-        Ok(self.renew_all_here(&[id]).await?[0])
-    }
-
-    /// Like [`Node::renew_here`] for several leases. Leases that can be renewed at once are not
-    /// delayed by others that have to wait.
-    ///
-    /// # Errors
-    /// As for one lease.
     pub async fn renew_all_here(&self, ids: &[LeaseId]) -> Result<Vec<i64>, ApiError> {
         self.renew_witnessed(ids, None).await
     }

@@ -55,10 +55,6 @@ pub enum ForwardError {
 pub trait PeerTransport: Send + Sync {
     /// Sends messages, each to the member in its `to`.
     fn send(&self, messages: Vec<Message>);
-    /// The same for a caller that has time to write them itself.
-    fn send_eagerly(&self, messages: Vec<Message>) {
-        self.send(messages);
-    }
     /// Sends a snapshot of the state that is applied when sending starts. The result is reported to
     /// [`Node::snapshot_sent`].
     fn send_snapshot(&self, message: Message);
@@ -275,7 +271,7 @@ impl Node {
         let snapshot = message.snapshot.as_deref().cloned().unwrap_or_default();
         let writes = LateWrites::default();
         let scratch = ScratchFile::create(&path.with_extension("scratch"))?;
-        let cached_bytes_max = self.snapshot_cached_bytes_max();
+        let cached_bytes_max = self.cached_bytes_max();
         let scratch = scratch.of_member(self.roots().clone(), cached_bytes_max, &writes);
         let (sender, made) = oneshot::channel();
         background::spawn("snapshot", move || {
@@ -319,10 +315,10 @@ impl Node {
         let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {
             Form::Entries => {
-                let entries = background::in_turns(|| EntryStream::new(*export));
+                let entries = EntryStream::new(*export);
                 send_all(disk.pressure.paced(entries), &sender, begun);
             }
-            Form::File => match background::in_turns(|| SnapshotFile::plan(*export)) {
+            Form::File => match SnapshotFile::plan(*export) {
                 Ok(file) => send_all(disk.pressure.paced(file), &sender, begun),
                 Err(error) => send_all(std::iter::once(Err(error)), &sender, begun),
             },

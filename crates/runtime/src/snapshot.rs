@@ -71,7 +71,7 @@ impl Node {
         background::spawn("snapshot", move || {
             let _permit = permit;
             let began = Instant::now();
-            match background::in_turns(|| SnapshotFile::plan(*export)) {
+            match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
                     let file = node.metrics().disk.pressure.paced_backup(file);

@@ -2,7 +2,7 @@
 //!
 //! It checks the free disk space at least every second, also between two steps of a job.
 
-use crate::background::{Turn, lower_priority};
+use crate::background::lower_priority;
 use crate::disk::RealDisk;
 use crate::fatal;
 use crate::metrics::Metrics;
@@ -73,7 +73,7 @@ impl StoreThread<'_> {
     /// Runs a job to its end. A rewrite is abandoned without a result when the member stops.
     fn run(&mut self, job: StoreJob) -> Option<JobResult> {
         let is_rewrite = job.is_rewrite();
-        let (begin, mut turn) = (Instant::now(), Turn::begin());
+        let begin = Instant::now();
         let started = self.keeper.start(job, &mut self.disk);
         let mut result = self.or_exit(started);
         loop {
@@ -84,13 +84,11 @@ impl StoreThread<'_> {
             }
             let lag = &self.mailboxes.store_lag;
             lag.set_moved_bytes(self.keeper.moved_bytes(), is_rewrite);
-            let wanted = match is_rewrite {
-                true => self.throttle(begin, step),
-                false => Duration::ZERO,
-            };
-            turn.rest(wanted, |most| lag.rest(most, self.progress.flush_bytes()));
-            if is_rewrite && self.mailboxes.is_stopping() {
-                return None;
+            if is_rewrite {
+                lag.rest(self.throttle(begin, step), self.progress.flush_bytes());
+                if self.mailboxes.is_stopping() {
+                    return None;
+                }
             }
             self.check_space();
         }

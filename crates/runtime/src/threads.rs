@@ -171,10 +171,8 @@ pub(crate) fn unpack<T>(mail: &mut Vec<Mail<T>>, into: &mut Vec<T>) -> bool {
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Entries that a light batch of the consensus thread appends, or commits and sends, and the bytes of its
-/// messages.
+/// Entries that a light batch of the consensus thread appends.
 const LIGHT_ENTRIES_MAX: usize = 8;
-const LIGHT_BYTES_MAX: usize = 32 * 1024;
 /// Entries that cost the consensus thread less to free than to hand over.
 const FREED_ENTRIES_MAX: usize = 128;
 
@@ -283,7 +281,6 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             why,
         );
     }
-    let is_light = is_light(&out);
     let applies = out.take_applies();
     if !out.appends.is_empty() {
         let entries: usize = out.appends.iter().map(|some| some.entries.len()).sum();
@@ -298,10 +295,7 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
     send_applies(applies, mailboxes);
     // The applier has to know the waiters first: a forwarded proposal could be committed before.
     if !out.messages.is_empty() {
-        mailboxes.outlet(|outlet| match is_light {
-            true => outlet.send_eagerly(out.messages),
-            false => outlet.send(out.messages),
-        });
+        mailboxes.outlet(|outlet| outlet.send(out.messages));
     }
     for message in out.snapshots {
         let to = MemberId(message.to);
@@ -350,15 +344,6 @@ fn send_applies(applies: Vec<ApplyInput<TaskWaiter>>, mailboxes: &Mailboxes) {
         true => mail.for_each(|mail| mailboxes.applier.push_quietly(mail, || true)),
         false => mailboxes.applier.push_all(mail),
     }
-}
-
-/// Whether the consensus thread has so little to do that it writes its messages itself. Under load the
-/// workers do, of which there are more.
-fn is_light(out: &Outputs<TaskWaiter>) -> bool {
-    let committed: usize = out.committed.iter().map(|some| some.entries.len()).sum();
-    let sent = out.messages.iter().map(|message| message.entries.len());
-    committed + sent.sum::<usize>() <= LIGHT_ENTRIES_MAX
-        && out.messages.iter().map(peers::weight).sum::<usize>() <= LIGHT_BYTES_MAX
 }
 
 fn log_notice(notice: &Notice) {
@@ -574,21 +559,6 @@ mod tests {
             ..Entry::default()
         };
         vec![entry; count]
-    }
-
-    #[test]
-    fn a_batch_with_many_or_long_entries_is_left_to_the_workers() {
-        let sends = |entries| {
-            let mut out = Outputs::default();
-            out.messages.push(Message {
-                entries,
-                ..Message::default()
-            });
-            is_light(&out)
-        };
-        assert!(sends(entries(LIGHT_ENTRIES_MAX, 100)));
-        assert!(!sends(entries(LIGHT_ENTRIES_MAX + 1, 100)));
-        assert!(!sends(entries(1, LIGHT_BYTES_MAX + 1)));
     }
 
     #[tokio::test]

@@ -9,7 +9,6 @@
 //! buffers at most one chunk, and allocates nothing for bytes that have not arrived.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use tenet_base::copy::PutLong as _;
 use tenet_base::{crc, limits};
 
 const HEADER_BYTES: usize = 13;
@@ -72,7 +71,7 @@ impl ChunkWriter {
         head[5..9].copy_from_slice(&(payload.len() as u32).to_le_bytes());
         out.put_slice(&head);
         out.put_u32_le(crc::extend(crc::crc32c(&head), payload));
-        out.put_long(payload);
+        out.extend_from_slice(payload);
         self.number += 1;
         out.freeze()
     }

@@ -14,7 +14,6 @@
 //! This module does not know the meaning of records.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use tenet_base::copy::PutLong as _;
 use tenet_base::{crc, limits};
 
 /// Bytes of a frame before its record.
@@ -227,7 +226,9 @@ impl Encoder {
         if kind != Kind::Crc {
             self.buffer.put_u8(TAG_DATA);
             put_varint(&mut self.buffer, data_len as u64);
-            parts.iter().for_each(|part| self.buffer.put_long(part));
+            parts
+                .iter()
+                .for_each(|part| self.buffer.extend_from_slice(part));
         }
         self.buffer.put_bytes(0, len.pad as usize);
     }

@@ -6,7 +6,6 @@ use crate::format::{
     VALUE_BYTES_MAX,
 };
 use bytes::Bytes;
-use tenet_base::copy::PutLong as _;
 
 /// The destination of pages, which counts them, and in the second pass also has their bytes.
 #[derive(Debug)]
@@ -212,7 +211,7 @@ impl Tree {
                 value: value_len as u32,
             });
             self.leaf.data.extend_from_slice(key);
-            self.leaf.data.put_long(value);
+            self.leaf.data.extend_from_slice(value);
         }
         self.last_key.clear();
         self.last_key.extend_from_slice(key);

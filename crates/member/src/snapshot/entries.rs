@@ -16,7 +16,6 @@ use super::walk::{Sink, Walk};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
-use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{PEER_SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_STEP_BYTES};
 use tenet_bolt::WriteError;
 use tenet_mvcc::PREFETCH_KEYS_MAX;
@@ -106,7 +105,7 @@ impl Sink for Out {
         varint::put(&mut self.payload, key.len() as u64);
         varint::put(&mut self.payload, value.len() as u64);
         self.payload.extend_from_slice(key);
-        self.payload.put_long(value);
+        self.payload.extend_from_slice(value);
         self.count += 1;
         if self.payload.len() >= SNAPSHOT_STEP_BYTES {
             self.flush();

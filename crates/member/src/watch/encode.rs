@@ -7,7 +7,6 @@
 use crate::identity::Identity;
 use bytes::Bytes;
 use std::sync::Arc;
-use tenet_base::copy::PutLong as _;
 use tenet_mvcc::Event;
 use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::{ResponseHeader, WatchResponse};
@@ -113,7 +112,7 @@ impl Events {
         }
         out.push(EVENT_KV);
         encode_varint(kv_len(event) as u64, out);
-        out.put_long(&event.record);
+        out.extend_from_slice(&event.record);
         if event.is_delete {
             out.push(KV_MOD_REVISION);
             encode_varint(event.revision.0 as u64, out);
@@ -121,7 +120,7 @@ impl Events {
         if let Some(kv) = prev_kv {
             out.push(EVENT_PREV_KV);
             encode_varint(kv.len() as u64, out);
-            out.put_long(kv);
+            out.extend_from_slice(kv);
         }
         self.ends.push(End {
             offset: out.len(),

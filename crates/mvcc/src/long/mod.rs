@@ -27,7 +27,6 @@ use bytes::Bytes;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tenet_base::Revision;
-use tenet_base::copy::PutLong as _;
 use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_STEP_ENTRIES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
@@ -590,7 +589,7 @@ fn put_kv(out: &mut Vec<u8>, kv: &KeyValue) {
 fn put_record(out: &mut Vec<u8>, (tag, form): (u8, Form), item: &Item, data: &Bytes) {
     put_len(out, tag, item.len as usize);
     if form == Form::Record {
-        out.put_long(data);
+        out.extend_from_slice(data);
         return;
     }
     let (key, numbers) = without_value(form, item.rev(), data);

@@ -5,7 +5,6 @@ mod full_leaves;
 mod harness;
 mod histories;
 mod long;
-mod passes;
 mod reclaim;
 mod recorded;
 mod recovery;

@@ -37,10 +37,6 @@ impl PeerTransport for Peers {
         self.transport().send(messages);
     }
 
-    fn send_eagerly(&self, messages: Vec<Message>) {
-        self.transport().send_eagerly(messages);
-    }
-
     fn send_snapshot(&self, mut message: Message) {
         let (node, transport) = (self.node.clone(), self.transport().clone());
         self.runtime.spawn(async move {

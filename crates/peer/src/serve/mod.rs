@@ -7,7 +7,6 @@ mod calls;
 mod raft;
 mod response;
 
-use crate::eager;
 use crate::log_limit::LogLimit;
 use crate::network;
 use crate::transport::Transport;
@@ -75,10 +74,8 @@ impl PeerServer {
             return;
         };
         let mut stopping = self.0.transport.stopping();
-        let (server, remote) = (self.clone(), remote.to_owned());
-        let connection = async move { server.secured(socket, &remote, address).await };
         tokio::select! {
-            () = eager::run(connection) => {}
+            () = self.secured(socket, remote, address) => {}
             // The channel never has a value; it only closes.
             _ = stopping.changed() => {}
         }

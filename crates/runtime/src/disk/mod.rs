@@ -8,7 +8,6 @@
 //! WAL directory (`--wal-dir`) if there is one.
 
 mod closer;
-mod cold_copy;
 mod drafts;
 mod late_writes;
 mod pressure;
@@ -32,7 +31,6 @@ pub use system::raise_descriptor_limit;
 pub(crate) use system::{ignore_missing, uninterrupted};
 
 use crate::metrics::DiskMetrics;
-use cold_copy::NewSegment;
 use rustix::fs::{Advice, fadvise};
 use segment::OpenSegment;
 use std::collections::BTreeMap;
@@ -83,8 +81,6 @@ pub(crate) struct RealDisk {
     metrics: Arc<DiskMetrics>,
     sync: bool,
     steps: SyncSteps,
-    /// The last file that was created, if it is a segment of the store.
-    created: Option<NewSegment>,
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
@@ -102,7 +98,6 @@ impl RealDisk {
             metrics,
             sync,
             steps: SyncSteps::default(),
-            created: None,
             segment: None,
             only_appends: false,
             ample_bytes: SPACE_AMPLE_BYTES,
@@ -197,7 +192,6 @@ impl RealDisk {
             ignore_missing(fs::remove_file(full))?;
             return Err(error);
         }
-        self.created = NewSegment::begin(&path);
         self.open.insert(path, file);
         Ok(())
     }
@@ -230,11 +224,10 @@ impl RealDisk {
         if !self.sync {
             return Ok(());
         }
-        let is_cold = self.created.as_ref().is_some_and(|new| new.is_cold(path));
         let begin = Instant::now();
         let file = self.file(path)?;
         file.sync_data()?;
-        if is_cold || is_index(path) {
+        if is_index(path) {
             // An index is not read before the next start. An error is harmless.
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }

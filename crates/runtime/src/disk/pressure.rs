@@ -3,12 +3,11 @@
 //! Snapshots and rewrites move gigabytes in small steps. While syncs of the WAL are slow, they rest
 //! after each step for a multiple of the time that it took, so the disk is free for the log most of
 //! the time, however fast it is. They never stop: on a disk that is always slow they take that
-//! multiple longer. Without writes, or beside a WAL that keeps up, they only take [turns](Turn).
+//! multiple longer. Without writes, or beside a WAL that keeps up, they do not rest.
 //!
 //! Only a backup, which is never urgent, also rests beside writes that are still fast. It keeps two
 //! cores and the disk busy, and a limit on those would stop all calls before a sync is slow.
 
-use crate::background::Turn;
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 use tenet_base::limits::{
@@ -84,9 +83,9 @@ fn with_rests<I: Iterator>(
     mut steps: I,
     rest: impl Fn(Instant, Instant) -> Duration,
 ) -> impl Iterator<Item = I::Item> {
-    let (mut began, mut turn) = (Instant::now(), Turn::begin());
+    let mut began = Instant::now();
     std::iter::from_fn(move || {
-        turn.rest(rest(began, Instant::now()), std::thread::sleep);
+        std::thread::sleep(rest(began, Instant::now()));
         began = Instant::now();
         steps.next()
     })

@@ -1,7 +1,5 @@
 //! Tests the operations on real files.
 
-use super::cold_copy::io_counters;
-use super::cold_copy::tests::fetched_bytes;
 use super::*;
 use bytes::Bytes;
 use std::os::unix::fs::MetadataExt as _;
@@ -65,6 +63,17 @@ fn operations_are_done_in_order_and_read_back() {
     );
 }
 
+/// A counter of this thread's I/O, if the kernel keeps them.
+fn io_counter(name: &str) -> Option<u64> {
+    let text = fs::read_to_string("/proc/thread-self/io").ok()?;
+    text.lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")?.parse().ok())
+}
+
+fn fetched_bytes() -> usize {
+    io_counter("read_bytes").unwrap_or(0) as usize
+}
+
 /// Writes a piece of a file twice. Returns whether it was sent to the disk in between, `None` if that is
 /// not counted here.
 fn is_sent_before_its_sync(pressure: impl FnOnce(&LogPressure)) -> Option<bool> {
@@ -74,7 +83,7 @@ fn is_sent_before_its_sync(pressure: impl FnOnce(&LogPressure)) -> Option<bool> 
     pressure(&disk.metrics.pressure);
     disk.create(path.clone(), 0).unwrap();
     // A page counts each time that it becomes dirty.
-    let dirty_bytes = || io_counters()?("write_bytes");
+    let dirty_bytes = || io_counter("write_bytes");
     let [first, second] = [(); 2].map(|()| {
         let before = dirty_bytes();
         let data = vec![7; STORE_WRITE_BACK_BYTES as usize];

@@ -5,11 +5,10 @@ use bytes::buf::Writer;
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
 use std::io::Write;
-use tenet_base::copy::shifted_buffer;
 
 /// Encodes a message of `len` bytes with its prefix.
 pub(super) fn framed(message: &impl Message, len: usize) -> Bytes {
-    let mut out = shifted_buffer(PREFIX_BYTES + len);
+    let mut out = BytesMut::with_capacity(PREFIX_BYTES + len);
     put_prefix(&mut out, 0, len);
     message.encode_raw(&mut out);
     out.freeze()
