@@ -12,8 +12,8 @@ use crate::tell::Said;
 use crate::trace::{Change, ClientOp, Condition, Event, State, Vitals};
 use crate::view::{Around, History, Shown};
 
-/// The properties that the lab shows. The others are about leader leases, which the server does not
-/// use, and about progress, which holds only without faults.
+/// The properties that the lab shows. The other one, progress,
+/// holds only without faults.
 const WATCHED: [Property; 9] = [
     Property::ElectionSafety,
     Property::LeaderAppendOnly,

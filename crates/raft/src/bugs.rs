@@ -36,10 +36,6 @@ pub enum KnownBug {
     /// The numbers of reads restart when all are served, so old echoes confirm a new read (etcd
     /// issue 20418).
     ReusedReadIds,
-    /// A lease starts when an echo arrives, not when its heartbeat was sent.
-    LeaseFromEcho,
-    /// A lease stays valid after another member was asked to take over.
-    LeaseDuringTransfer,
     /// Reports of asynchronous storage count even if the entries were replaced since (the ABA
     /// problem that a comment in etcd's core describes).
     AppendAba,
@@ -50,7 +46,7 @@ pub enum KnownBug {
 #[cfg(feature = "instrumented")]
 impl KnownBug {
     /// All known bugs.
-    pub const ALL: [KnownBug; 17] = [
+    pub const ALL: [KnownBug; 15] = [
         KnownBug::VoteForgotten,
         KnownBug::VoteForShorterLog,
         KnownBug::PreVoteCounted,
@@ -64,8 +60,6 @@ impl KnownBug {
         KnownBug::SecondChange,
         KnownBug::EarlyRead,
         KnownBug::ReusedReadIds,
-        KnownBug::LeaseFromEcho,
-        KnownBug::LeaseDuringTransfer,
         KnownBug::AppendAba,
         KnownBug::SnapshotFailureIgnored,
     ];

@@ -9,18 +9,6 @@ use tenet_base::{Index, MemberId};
 use crate::bugs::KnownBug;
 use crate::error::ConfigError;
 
-/// How a leader confirms its leadership before it answers a ReadIndex request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReadOnly {
-    /// By a round of heartbeats that a quorum answers. Safe whatever the clocks do.
-    #[default]
-    Safe,
-    /// By a quorum that answered within the last election timeout, counted in the leader's own
-    /// ticks. This saves the round, but is safe only if clocks run at about the same speed. Needs
-    /// `check_quorum`.
-    LeaseBased,
-}
-
 /// The settings of one [`Raft`](crate::Raft).
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -50,8 +38,6 @@ pub struct Config {
     /// Whether a leader steps down if it has not heard from a quorum for an election timeout, and a
     /// follower with a leader ignores vote requests (thesis 4.2.3 and 6.2).
     pub check_quorum: bool,
-    /// How ReadIndex requests are confirmed.
-    pub read_only: ReadOnly,
     /// Whether a follower drops proposals instead of forwarding them to the leader.
     pub disable_proposal_forwarding: bool,
     /// Whether to accept configuration changes that look invalid in the current configuration. Only
@@ -83,7 +69,6 @@ impl Config {
             max_uncommitted_bytes: u64::MAX,
             pre_vote: true,
             check_quorum: true,
-            read_only: ReadOnly::Safe,
             disable_proposal_forwarding: false,
             disable_conf_change_validation: false,
             step_down_on_removal: false,
@@ -127,9 +112,6 @@ impl Config {
         if self.max_committed_bytes_per_output == 0 {
             return Err(ConfigError::NoCommittedBytes);
         }
-        if self.read_only == ReadOnly::LeaseBased && !self.check_quorum {
-            return Err(ConfigError::LeaseWithoutCheckQuorum);
-        }
         Ok(())
     }
 }
@@ -169,11 +151,6 @@ mod tests {
             },
             Config {
                 max_committed_bytes_per_output: 0,
-                ..good.clone()
-            },
-            Config {
-                read_only: ReadOnly::LeaseBased,
-                check_quorum: false,
                 ..good.clone()
             },
         ];

@@ -9,7 +9,6 @@ use tenet_base::{MemberId, Term};
 use tenet_proto::raftpb::{Message, MessageType};
 
 use crate::bugs::KnownBug;
-use crate::config::ReadOnly;
 use crate::log::EntryId;
 use crate::marks::{Mark, mark};
 use crate::quorum::VoteResult;
@@ -32,15 +31,8 @@ pub(crate) enum Campaign {
 }
 
 impl<S: LogStore> Raft<S> {
-    /// Campaigns now, if this member can. With lease-based reads it must not while it hears from a
-    /// leader, since that leader relies on it.
+    /// Campaigns now, if this member can.
     pub fn campaign(&mut self) {
-        if self.promised_ticks == 0 {
-            self.start_campaign();
-        }
-    }
-
-    pub(crate) fn start_campaign(&mut self) {
         let pre_vote = self.config.pre_vote;
         self.start(if pre_vote {
             Campaign::PreElection
@@ -90,13 +82,6 @@ impl<S: LogStore> Raft<S> {
         }
     }
 
-    /// Notes a message from a leader, which may now rely on this member for an election timeout.
-    pub(crate) fn promise(&mut self) {
-        if self.config.read_only == ReadOnly::LeaseBased {
-            self.promised_ticks = self.config.election_ticks;
-        }
-    }
-
     /// Whether a vote request is ignored because there is an active leader, from which the
     /// candidate is cut off.
     pub(crate) fn ignores_vote_request(&self, request: &Message) -> bool {
@@ -105,7 +90,7 @@ impl<S: LogStore> Raft<S> {
         }
         let heard = self.election_elapsed < self.config.election_ticks;
         let leader = self.config.check_quorum && !self.leader().is_zero() && heard;
-        self.promised_ticks > 0 || (leader && Term(request.term) > self.term())
+        leader && Term(request.term) > self.term()
     }
 
     /// Handles a vote request.

@@ -37,9 +37,6 @@ pub enum ConfigError {
         /// The bound on one message.
         message: u64,
     },
-    /// A lease relies on followers that ignore vote requests, which needs `check_quorum`.
-    #[error("lease-based reads need check_quorum: enable it or read safely")]
-    LeaseWithoutCheckQuorum,
     /// The stored commit index is not in the stored log.
     #[error(
         "the stored commit index {commit} is outside of the stored log, which covers {first} to \

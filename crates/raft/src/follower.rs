@@ -198,12 +198,10 @@ impl<S: LogStore> Raft<S> {
         self.applied_to(index);
     }
 
-    /// Forgets the leader without leaving the term, so that other candidates are heard. Ignored
-    /// with lease-based reads, which rely on followers that stay with their leader.
+    /// Forgets the leader without leaving the term, so that other candidates are heard.
     pub fn forget_leader(&mut self) {
-        use crate::config::ReadOnly;
         use crate::raft::Role;
-        if self.role() == Role::Follower && self.config.read_only != ReadOnly::LeaseBased {
+        if self.role() == Role::Follower {
             self.leader = MemberId::ZERO;
         }
     }

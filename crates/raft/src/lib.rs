@@ -45,7 +45,7 @@
 //!     attempt to transfer leadership to [`best_transferee`](Raft::best_transferee), and its
 //!     recovery with [`disk_recovered`](Raft::disk_recovered). A [`DiskWatch`] does this, unless
 //!     the others are no faster.
-//! 12. **Ticks** come at an even rate. Only [`ReadOnly::LeaseBased`] depends on it for safety.
+//! 12. **Ticks** come at an even rate. Safety does not depend on it.
 //!
 //! # Differences from etcd's core
 //!
@@ -56,8 +56,7 @@
 //!   (`testdata/vote_request_before_vote.txt` shows why).
 //! - Sole voters serve no reads before the first commit of their term either. If a leader was
 //!   removed from a configuration and one voter is left, it confirms reads with that voter.
-//! - Leases start when a heartbeat was sent that a quorum has echoed, not at the last quorum check,
-//!   and the promises that followers make to a leader survive a restart and a change of term.
+//! - There are no lease-based reads, which would depend on clocks. etcd's server does not use them either.
 //! - The configuration of a snapshot takes effect with the state machine, since earlier changes may
 //!   still be on their way there.
 //! - Messages that contradict committed entries, or commit entries that are missing here, are
@@ -108,7 +107,7 @@ use tenet_base::MemberId;
 
 #[cfg(feature = "instrumented")]
 pub use bugs::KnownBug;
-pub use config::{Config, ReadOnly};
+pub use config::Config;
 pub use disk_watch::{DiskNews, DiskWatch};
 pub use error::{
     BootstrapError, ConfChangeError, ConfChangeRefusal, ConfigError, LogError, ProposeError,

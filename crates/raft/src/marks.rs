@@ -91,10 +91,6 @@ marks! {
     TransferTimedOut,
     /// A read waited for the first commit of the term.
     ReadWaits,
-    /// A read was served by a lease.
-    ReadByLease,
-    /// A read needed a round although leases were enabled.
-    ReadWithoutLease,
     /// A report of storage from another term arrived.
     OldReport,
     /// Applying paused because too much was being applied.

@@ -74,9 +74,6 @@ pub struct Raft<S: LogStore> {
     pub(crate) pending_conf_index: Index,
     /// Leader: bytes proposed in this term that are not known to be applied.
     pub(crate) uncommitted_bytes: u64,
-    /// With lease-based reads: ticks during which this member votes for no one, because it has
-    /// heard from a leader, or may have before a restart. Unlike `leader`, this outlasts the term.
-    pub(crate) promised_ticks: u32,
     /// Whether the disk hangs, so that this member does not campaign.
     disk_stalled: bool,
 
@@ -112,7 +109,7 @@ impl<S: LogStore> Raft<S> {
         // Members started with the same seed must not draw the same timeouts.
         let rng = SplitMix64::new(config.seed ^ SplitMix64::new(config.id.get()).next_u64());
         let mut raft = Raft {
-            reads: Reads::new(config.read_only),
+            reads: Reads::default(),
             config,
             log,
             term: Term(state.term),
@@ -127,7 +124,6 @@ impl<S: LogStore> Raft<S> {
             transferee: MemberId::ZERO,
             pending_conf_index: Index::ZERO,
             uncommitted_bytes: 0,
-            promised_ticks: 0,
             disk_stalled: false,
             messages: Vec::new(),
             after_append: Vec::new(),
@@ -140,9 +136,6 @@ impl<S: LogStore> Raft<S> {
             next_append: 0,
             next_done: 0,
         };
-        if raft.term > Term::ZERO {
-            raft.promise();
-        }
         raft.become_follower(raft.term, MemberId::ZERO);
         raft.prev_hard_state = raft.hard_state();
         Ok(raft)
@@ -204,10 +197,9 @@ impl<S: LogStore> Raft<S> {
         if self.next_done == self.next_append {
             self.election_elapsed = self.election_elapsed.saturating_add(1);
         }
-        self.promised_ticks = self.promised_ticks.saturating_sub(1);
         if self.election_elapsed >= self.election_timeout && self.can_campaign() {
             self.election_elapsed = 0;
-            self.start_campaign();
+            self.campaign();
         }
     }
 

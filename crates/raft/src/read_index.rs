@@ -9,13 +9,6 @@
 //! quorum. A follower ignores a response of an earlier term, also one of etcd. So if it accepts one, neither
 //! had left the term when the leader responded, and no later leader was elected by then.
 //!
-//! With leases, heartbeats also carry the leader's tick as eight more bytes. A follower that has
-//! heard from a leader votes for no one else for an election timeout. So for about that long after
-//! a tick that a quorum has echoed there is no other leader, and reads need no round. The lease
-//! starts when the heartbeat was sent, not when its response arrived. It is void for the rest of
-//! the term once another member was asked to take over, because vote requests of that member are
-//! never ignored. Without a valid lease a read needs a round.
-//!
 //! Invariants: no read is served before the first commit of the term, even by a sole voter, since
 //! the commit index on disk may be older than what was acknowledged before a restart. Numbers are
 //! never reused within a term, and no read outlasts it.
@@ -28,7 +21,6 @@ use tenet_base::{Index, MemberId};
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 
 use crate::bugs::KnownBug;
-use crate::config::ReadOnly;
 use crate::marks::{Mark, mark};
 use crate::output::ReadState;
 use crate::quorum::VoteResult;
@@ -44,60 +36,32 @@ pub(crate) struct Read {
 }
 
 /// The reads of one term of leadership.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Reads {
-    mode: ReadOnly,
     /// Reads that wait for the first commit of the term.
     waiting: Vec<Read>,
     /// Reads that wait for a quorum, with the commit index at the time of the request. Their
     /// numbers are `confirmed + 1 ..`.
     unconfirmed: VecDeque<(Read, Index)>,
     confirmed: u64,
-    /// What each member has echoed last.
-    acks: Vec<(MemberId, Ack)>,
-    /// Ticks since the start of the leadership.
-    tick: u64,
-    lease_void: bool,
+    /// The highest number that each member has echoed.
+    acks: Vec<(MemberId, u64)>,
     are_short: bool,
     /// With short reads: the members that have answered a heartbeat in this tick.
     answered: Vec<MemberId>,
 }
 
-/// The content of a heartbeat that its response echoes.
-#[derive(Clone, Copy, Debug, Default)]
-struct Ack {
-    number: u64,
-    tick: u64,
-}
-
 impl Reads {
-    pub(crate) fn new(mode: ReadOnly) -> Self {
-        Reads {
-            mode,
-            waiting: Vec::new(),
-            unconfirmed: VecDeque::new(),
-            confirmed: 0,
-            acks: Vec::new(),
-            tick: 0,
-            lease_void: false,
-            are_short: false,
-            answered: Vec::new(),
-        }
-    }
-
     /// Drops all reads; their requests must be repeated.
     pub(crate) fn reset(&mut self) {
         self.waiting.clear();
         self.unconfirmed.clear();
         self.confirmed = 0;
         self.acks.clear();
-        self.tick = 0;
-        self.lease_void = false;
         self.answered.clear();
     }
 
     pub(crate) fn tick(&mut self) {
-        self.tick += 1;
         self.answered.clear();
     }
 
@@ -111,11 +75,6 @@ impl Reads {
         is_first
     }
 
-    /// Ends the lease, because another member may campaign although this one leads.
-    pub(crate) fn void_lease(&mut self) {
-        self.lease_void = true;
-    }
-
     fn is_full(&self) -> bool {
         self.waiting.len() + self.unconfirmed.len() >= READ_INDEX_QUEUE_MAX
     }
@@ -127,44 +86,30 @@ impl Reads {
 
     /// The context for heartbeats; empty if no read needs one.
     pub(crate) fn heartbeat_context(&self) -> Bytes {
-        let number = self.latest().to_le_bytes();
-        match self.mode {
-            ReadOnly::Safe if self.unconfirmed.is_empty() => Bytes::new(),
-            ReadOnly::Safe => Bytes::copy_from_slice(&number),
-            ReadOnly::LeaseBased => {
-                Bytes::copy_from_slice(&[number, self.tick.to_le_bytes()].concat())
-            }
+        match self.unconfirmed.is_empty() {
+            true => Bytes::new(),
+            false => Bytes::copy_from_slice(&self.latest().to_le_bytes()),
         }
     }
 
-    /// Parses an echoed context. Values that were never sent are ignored.
-    fn parse(&self, context: &[u8]) -> Option<Ack> {
-        let (number, rest) = context.split_first_chunk()?;
-        let tick = rest
-            .first_chunk()
-            .map_or(0, |tick| u64::from_le_bytes(*tick));
-        let ack = Ack {
-            number: u64::from_le_bytes(*number),
-            tick,
-        };
-        (ack.number <= self.latest() && ack.tick <= self.tick).then_some(ack)
+    /// Parses an echoed context. Numbers that were never sent are ignored.
+    fn parse(&self, context: &[u8]) -> Option<u64> {
+        let number = u64::from_le_bytes(*context.first_chunk()?);
+        (number <= self.latest()).then_some(number)
     }
 
-    fn record_ack(&mut self, from: MemberId, ack: Ack) {
+    fn record_ack(&mut self, from: MemberId, number: u64) {
         match self.acks.iter_mut().find(|(id, _)| *id == from) {
-            Some((_, known)) => {
-                known.number = known.number.max(ack.number);
-                known.tick = known.tick.max(ack.tick);
-            }
-            None => self.acks.push((from, ack)),
+            Some((_, known)) => *known = number.max(*known),
+            None => self.acks.push((from, number)),
         }
     }
 
-    fn ack_of(&self, id: MemberId) -> Ack {
+    fn ack_of(&self, id: MemberId) -> u64 {
         self.acks
             .iter()
             .find(|(member, _)| *member == id)
-            .map_or(Ack::default(), |(_, ack)| *ack)
+            .map_or(0, |(_, number)| *number)
     }
 }
 
@@ -239,18 +184,11 @@ impl<S: LogStore> Raft<S> {
 
     fn confirm(&mut self, read: Read) {
         let commit = self.log.committed();
-        let leased = self.has_lease();
-        if self.tracker.configuration.is_sole_voter(self.id()) || leased {
-            if leased {
-                mark(Mark::ReadByLease);
-            }
+        if self.tracker.configuration.is_sole_voter(self.id()) {
             return self.finish_read(read, commit);
         }
         if self.reads.are_short && self.is_quorum_with(read.from) {
             return self.finish_read(read, commit);
-        }
-        if self.config.read_only == ReadOnly::LeaseBased {
-            mark(Mark::ReadWithoutLease);
         }
         self.reads.unconfirmed.push_back((read, commit));
         self.broadcast_heartbeat();
@@ -264,43 +202,21 @@ impl<S: LogStore> Raft<S> {
     }
 
     /// What `id` has confirmed; this member confirms everything to itself.
-    fn ack_of(&self, id: MemberId) -> Ack {
+    fn ack_of(&self, id: MemberId) -> u64 {
         match self.is_self(id) {
-            true => Ack {
-                number: self.reads.latest(),
-                tick: self.reads.tick,
-            },
+            true => self.reads.latest(),
             false => self.reads.ack_of(id),
         }
     }
 
-    /// Whether a quorum is certain to accept no other leader now. A follower's timeout may start up
-    /// to a tick before it counts its first, and the current tick may be almost over: hence two
-    /// ticks less than the timeout.
-    fn has_lease(&self) -> bool {
-        let reads = &self.reads;
-        if reads.mode != ReadOnly::LeaseBased || reads.lease_void {
-            return false;
-        }
-        let echoed = self
-            .tracker
-            .configuration
-            .voters
-            .committed(|id| self.ack_of(id).tick);
-        echoed > 0 && reads.tick - echoed + 2 <= u64::from(self.config.election_ticks)
-    }
-
     /// Handles the context that a follower has echoed.
     pub(crate) fn on_read_ack(&mut self, from: MemberId, context: &[u8]) {
-        let Some(mut ack) = self.reads.parse(context) else {
+        let Some(number) = self.reads.parse(context) else {
             return;
         };
-        if self.config.has_bug(KnownBug::LeaseFromEcho) {
-            ack.tick = self.reads.tick;
-        }
-        self.reads.record_ack(from, ack);
+        self.reads.record_ack(from, number);
         let voters = &self.tracker.configuration.voters;
-        let confirmed = voters.committed(|id| self.ack_of(id).number);
+        let confirmed = voters.committed(|id| self.ack_of(id));
         while self.reads.confirmed < confirmed {
             let Some((read, index)) = self.reads.unconfirmed.pop_front() else {
                 break;

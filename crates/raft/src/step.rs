@@ -87,9 +87,6 @@ impl<S: LogStore> Raft<S> {
 
     fn on_leader_message(&mut self, kind: MessageType, message: Message) -> Result<(), StepError> {
         let (from, term) = (MemberId(message.from), self.term());
-        if self.role() != Role::Leader {
-            self.promise();
-        }
         match self.role() {
             Role::Leader if kind == MessageType::Snap => return Ok(()),
             Role::Leader => return Err(StepError::SecondLeader { from, term }),

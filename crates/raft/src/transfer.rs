@@ -8,7 +8,6 @@ use std::cmp::Reverse;
 use tenet_base::MemberId;
 use tenet_proto::raftpb::{Message, MessageType};
 
-use crate::bugs::KnownBug;
 use crate::marks::{Mark, mark};
 use crate::raft::{Raft, Role};
 use crate::store::LogStore;
@@ -90,9 +89,6 @@ impl<S: LogStore> Raft<S> {
     }
 
     fn send_timeout_now(&mut self, to: MemberId) {
-        if !self.config.has_bug(KnownBug::LeaseDuringTransfer) {
-            self.reads.void_lease();
-        }
         self.send(MessageType::TimeoutNow, to, Message::default());
     }
 }

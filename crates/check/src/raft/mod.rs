@@ -48,8 +48,6 @@ pub enum Property {
     OneConfigurationChange,
     /// A read sees everything that was acknowledged before it began (thesis 6.4).
     ReadLinearizability,
-    /// While a leader answers reads by its lease, no later term has a leader (thesis 6.4.1).
-    LeaseSafety,
     /// After the faults end, a leader is elected and commits (Raft 5.6, thesis 9).
     Progress,
 }

@@ -1,4 +1,4 @@
-//! Checks linearizable reads, which are served by ReadIndex or a leader lease instead of the log.
+//! Checks linearizable reads, which are served by ReadIndex instead of the log.
 
 use std::collections::BTreeMap;
 
@@ -38,21 +38,7 @@ impl Reads {
         })
     }
 
-    /// Checks a read that the leader of `term` has served by its lease, without a round of
-    /// messages. `latest` is the latest term with a leader.
-    ///
-    /// # Errors
-    /// If `latest` is after `term`.
-    pub fn by_lease(id: MemberId, term: Term, latest: Term) -> Verdict {
-        require(latest <= term, Property::LeaseSafety, || {
-            format!(
-                "{} serves a read by its lease of term {term}, but term {latest} has a leader",
-                by(id)
-            )
-        })
-    }
-
-    /// Checks a read that a leader confirms without a lease. `has_heard` tells whether it has a
+    /// Checks a read that a leader confirms. `has_heard` tells whether it has a
     /// message that a member sent after the read started.
     ///
     /// # Errors
@@ -120,12 +106,5 @@ mod tests {
         assert_eq!(Reads::in_term(MemberId(1), Term(2), Term(2)), Ok(()));
         let verdict = Reads::in_term(MemberId(1), Term(3), Term(2));
         assert_eq!(verdict.unwrap_err().property, Property::ReadLinearizability);
-    }
-
-    #[test]
-    fn a_lease_read_despite_a_later_leader_is_reported() {
-        assert_eq!(Reads::by_lease(MemberId(1), Term(2), Term(2)), Ok(()));
-        let verdict = Reads::by_lease(MemberId(1), Term(2), Term(3));
-        assert_eq!(verdict.unwrap_err().property, Property::LeaseSafety);
     }
 }

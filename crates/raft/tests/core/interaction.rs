@@ -15,7 +15,7 @@ use tenet_proto::raftpb::{
 use tenet_raft::adapter::{Adapter, Form, Ready};
 use tenet_raft::{
     APPEND_THREAD, APPLY_THREAD, Config, LogError, LogStore, MemoryLog, ProposeError, Raft,
-    ReadOnly, StepError, confchange, describe,
+    StepError, confchange, describe,
 };
 
 use crate::confchange::parse_changes;
@@ -692,11 +692,6 @@ fn config(d: &Directive, id: MemberId, applied: Index) -> Config {
         max_inflight_messages: d.value("inflight").unwrap_or(usize::MAX),
         pre_vote: d.value("prevote").unwrap_or(false),
         check_quorum: d.value("checkquorum").unwrap_or(false),
-        read_only: match d.values("read-only").first().map(String::as_str) {
-            None | Some("safe") => ReadOnly::Safe,
-            Some("lease-based") => ReadOnly::LeaseBased,
-            Some(other) => panic!("line {}: unknown read-only option {other}", d.line),
-        },
         disable_conf_change_validation: d.value("disable-conf-change-validation").unwrap_or(false),
         step_down_on_removal: d.value("step-down-on-removal").unwrap_or(false),
         applied,

@@ -6,7 +6,7 @@ use tenet_base::{Index, MemberId, Term};
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 use tenet_raft::{
     Append, Config, DiskNews, DiskWatch, LogError, LogStore, MemoryLog, ProposeError, Proposed,
-    Raft, ReadOnly, Role, StepError,
+    Raft, Role, StepError,
 };
 
 pub(crate) fn raft(id: u64, members: u64) -> Raft<MemoryLog> {
@@ -529,55 +529,6 @@ fn a_report_of_an_earlier_term_makes_nothing_stable() {
             .collect::<Vec<_>>(),
         [(2, 4), (4, 5)]
     );
-}
-
-/// After a restart a member keeps the promise to a leader that it heard from before.
-#[test]
-fn a_promise_to_a_leader_outlives_a_restart() {
-    let config = |read_only| Config {
-        read_only,
-        election_ticks: 3,
-        ..Config::new(MemberId(1))
-    };
-    let restarted = |read_only| {
-        let mut raft = started(config(read_only), 3);
-        raft.step(message(MessageType::Heartbeat, 2))
-            .expect("a leader");
-        settle(&mut raft);
-        let (log, applied) = (raft.log().clone(), raft.status().applied);
-        let state = raft.tracker().configuration.conf_state();
-        let entries = entries_of(&log);
-        let log = MemoryLog::with_state(log.hard_state(), state, Default::default(), entries);
-        Raft::new(
-            Config {
-                applied,
-                ..config(read_only)
-            },
-            log,
-        )
-        .expect("a stored log")
-    };
-    let asks = Message {
-        from: 3,
-        index: 3,
-        log_term: 1,
-        ..message(MessageType::Vote, 3)
-    };
-    for (read_only, promised_ticks) in [(ReadOnly::Safe, 0), (ReadOnly::LeaseBased, 3)] {
-        let mut raft = restarted(read_only);
-        for _ in 0..promised_ticks {
-            raft.step(asks.clone()).expect("taken");
-            assert_eq!(
-                raft.vote(),
-                MemberId::ZERO,
-                "the leader may count on this member"
-            );
-            raft.set_election_timeout(100);
-            raft.tick();
-        }
-        raft.step(asks.clone()).expect("taken");
-        assert_eq!(raft.vote(), MemberId(3));
-    }
 }
 
 fn entries_of(log: &MemoryLog) -> Vec<Entry> {

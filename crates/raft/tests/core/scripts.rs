@@ -8,7 +8,7 @@
 //!
 //! Everything that the language allows is generated, with these exceptions. Messages are never
 //! invented: only leaders send snapshots. Intended differences between etcd and this core (see the
-//! head of the crate) are left out: leases, and reads of a leader that is the sole voter and has
+//! head of the crate) are left out: reads of a leader that is the sole voter and has
 //! not committed, or that was removed and left one voter. Limits in bytes and configuration changes
 //! are not combined, because etcd counts a rejected change two bytes larger. The configuration is
 //! not printed while a snapshot is being restored. And no command waits for a random timeout: it is

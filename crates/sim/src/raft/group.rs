@@ -10,7 +10,7 @@ use tenet_check::raft::{
     Voters, counted,
 };
 use tenet_proto::raftpb::Message;
-use tenet_raft::{ReadOnly, ReadState, Role, StepError};
+use tenet_raft::{ReadState, Role, StepError};
 
 use super::disk::machine_of;
 use super::{Member, Sabotage};
@@ -114,13 +114,6 @@ impl Group {
         let member = &self.members[at];
         let raft = member.raft.as_ref().expect("it has just answered");
         let (id, term) = (member.id, raft.term());
-        let alone = raft.tracker().configuration.is_sole_voter(id);
-        let leased = member.read_only == ReadOnly::LeaseBased && !alone;
-        if leased && raft.role() == Role::Leader && member.asking == Some(number) {
-            let latest = self.checkers.elections.latest_term();
-            let verdict = Reads::by_lease(id, term, latest);
-            self.record(verdict);
-        }
         let verdict = self.checkers.reads.ends(id, number, read.index);
         self.record(verdict);
         if let Some(commit_term) = self.checkers.commits.term_of(read.index) {

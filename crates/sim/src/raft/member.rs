@@ -9,7 +9,7 @@ use prost::Message as _;
 use tenet_base::{Index, MemberId};
 use tenet_check::raft::Log;
 use tenet_proto::raftpb::{ConfChange, ConfChangeV2, Entry, EntryType, HardState, Message};
-use tenet_raft::{Append, AppendDone, Config, MemoryLog, Raft, ReadOnly, confchange};
+use tenet_raft::{Append, AppendDone, Config, MemoryLog, Raft, confchange};
 
 use super::Sabotage;
 use super::disk::{Disk, Machine, Writing, machine_of};
@@ -35,10 +35,6 @@ pub struct Member {
     pub hangs: bool,
     /// Whether the disk is slow.
     pub slow: bool,
-    /// How its core confirms reads.
-    pub(super) read_only: ReadOnly,
-    /// The read that is being requested in the current call.
-    pub(super) asking: Option<u64>,
 }
 
 impl Member {
@@ -56,8 +52,6 @@ impl Member {
             machine: Machine::default(),
             hangs: false,
             slow: false,
-            read_only: ReadOnly::default(),
-            asking: None,
         }
     }
 
@@ -85,7 +79,6 @@ impl Member {
         offer_snapshot(&mut log, cut);
         self.log = log_of(disk);
         self.machine = cut.clone();
-        self.read_only = config.read_only;
         let config = Config {
             applied: cut.applied,
             ..config

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tenet_base::{MemberId, Rng};
 use tenet_check::raft::Reads;
 use tenet_proto::raftpb::MessageType;
-use tenet_raft::{Raft, ReadOnly, Role};
+use tenet_raft::{Raft, Role};
 
 use super::group::read_number;
 use super::{Envelope, EventKind, Member, Turn, World};
@@ -61,18 +61,16 @@ impl World {
         }
         let read = self.contacts.read_begins(self.network.last_number());
         self.group.read_begins(read);
-        self.group.members[at].asking = Some(read);
         self.with(at, EventKind::Asked, |raft| {
             raft.read_index(Bytes::copy_from_slice(&read.to_le_bytes()));
         });
-        self.group.members[at].asking = None;
     }
 
     /// Checks the reads that a leader confirms in a turn, its own and those of followers.
     pub(super) fn check_read_quorums(&mut self, at: usize, turn: &Turn) {
         let member = &self.group.members[at];
         let (leader, role) = (member.id, member.raft.as_ref().map(Raft::role));
-        if role != Some(Role::Leader) || member.read_only == ReadOnly::LeaseBased {
+        if role != Some(Role::Leader) {
             return;
         }
         let of_followers = (turn.messages.iter())

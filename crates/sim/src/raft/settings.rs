@@ -2,7 +2,7 @@
 
 use tenet_base::world::SplitMix64;
 use tenet_base::{MemberId, Rng};
-use tenet_raft::{Config, ReadOnly};
+use tenet_raft::Config;
 
 /// Number of events with faults.
 const STEPS: u64 = 6_000;
@@ -88,7 +88,7 @@ pub struct Settings {
     pub repeat_percent: u64,
     /// Messages that are delayed.
     pub delay_percent: u64,
-    /// All members tick at the same time, as lease-based reads require. Else each ticks by itself.
+    /// All members tick at the same time. Else each ticks by itself.
     pub lock_step: bool,
     /// Events that are ticks. The fewer, the faster is the network relative to them.
     pub tick_percent: u64,
@@ -121,10 +121,6 @@ impl Settings {
             max_uncommitted_bytes: pick(&[200, u64::MAX, u64::MAX]),
             pre_vote: pick(&[0, 1]) == 1,
             check_quorum: lock_step || pick(&[0, 1]) == 1,
-            read_only: match lock_step {
-                true => ReadOnly::LeaseBased,
-                false => ReadOnly::Safe,
-            },
             step_down_on_removal: pick(&[0, 1]) == 1,
             seed,
             ..Config::new(MemberId(1))

@@ -67,7 +67,6 @@ fn every_known_bug_is_found_and_every_checker_finds_one() {
         Property::CommitInOwnTerm,
         Property::OneConfigurationChange,
         Property::ReadLinearizability,
-        Property::LeaseSafety,
         Property::Progress,
     ] {
         assert!(fired.contains_key(&property), "{property:?} found no bug");
