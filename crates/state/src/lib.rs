@@ -14,7 +14,6 @@ mod alarm;
 mod applied;
 mod apply;
 mod auth;
-mod base64;
 mod check;
 mod counts;
 mod durable;

@@ -8,14 +8,19 @@
 //!
 //! Invariant: signatures are verified over the bytes that were signed, never over the copy.
 
-use crate::certificate::{BASIC_CONSTRAINTS, EXTENSIONS, VERSION};
-use crate::der::{INTEGER, OID, SEQUENCE, Values, write};
+use der::asn1::AnyRef;
+use der::{Decode as _, Encode as _, Tag, TagNumber, Tagged as _};
 use rustls::pki_types::{
     AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm,
 };
 
 /// The identifiers of `certificatePolicies`, `policyMappings` and `inhibitAnyPolicy`.
 const POLICIES: [&[u8]; 3] = [&[0x55, 0x1d, 32], &[0x55, 0x1d, 33], &[0x55, 0x1d, 54]];
+/// The identifier of `basicConstraints`.
+const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 19];
+/// The first and the last field of the signed part.
+const VERSION: Tag = TagNumber(0).context_specific(true);
+const EXTENSIONS: Tag = TagNumber(3).context_specific(true);
 
 /// A certificate for webpki.
 #[derive(Debug)]
@@ -23,14 +28,14 @@ pub(crate) struct Adapted<'a> {
     /// The certificate, or the adapted copy.
     pub(crate) certificate: CertificateDer<'a>,
     /// The signed part, if this is a copy.
-    signed: Option<Signed<'a>>,
+    signed: Option<Signed>,
 }
 
 /// The signed part of a certificate, and its adapted copy.
 #[derive(Debug)]
-struct Signed<'a> {
+struct Signed {
     copy: Vec<u8>,
-    original: &'a [u8],
+    original: Vec<u8>,
 }
 
 /// The place of a certificate in its chain.
@@ -76,7 +81,7 @@ impl SignatureVerificationAlgorithm for OverOriginal<'_> {
     ) -> Result<(), InvalidSignature> {
         let mut copies = self.chain.iter().filter_map(|one| one.signed.as_ref());
         let signed = copies.find(|signed| signed.copy == message);
-        let message = signed.map_or(message, |signed| signed.original);
+        let message = signed.map_or(message, |signed| &signed.original);
         self.algorithm
             .verify_signature(public_key, message, signature)
     }
@@ -91,49 +96,44 @@ impl SignatureVerificationAlgorithm for OverOriginal<'_> {
 }
 
 /// The adapted copy; `None` if the certificate needs none or is malformed.
-fn copy_of<'a>(shown: &'a CertificateDer<'a>, place: Place) -> Option<Adapted<'a>> {
-    let certificate = Values(Values(shown).expect(SEQUENCE)?);
-    let (original, signature) = certificate.split_next()?;
-    let mut body = Values(Values(original).expect(SEQUENCE)?);
-    let version = match body.optional(VERSION) {
-        Some(version) => *Values(version).expect(INTEGER)?.last()?,
-        None => 0,
+fn copy_of(shown: &[u8], place: Place) -> Option<Adapted<'static>> {
+    let mut parts = Vec::<AnyRef<'_>>::from_der(shown).ok()?;
+    let original = parts.first()?.to_der().ok()?;
+    let fields = Vec::<AnyRef<'_>>::from_der(&original).ok()?;
+    let (version, fields) = match fields.split_first()? {
+        (first, rest) if first.tag() == VERSION => (u8::from_der(first.value()).ok()?, rest),
+        _ => (0, &fields[..]),
     };
     // Serial number, signature algorithm, issuer, validity, subject and public key.
-    let start = body.0;
-    for _ in 0..6 {
-        body.next()?;
-    }
-    let facts = &start[..start.len() - body.0.len()];
-    let extensions = match (version, body.optional(EXTENSIONS)) {
-        (2, None) => return None,
-        (2, Some(extensions)) => supported(Values(extensions), place)?,
-        (0 | 1, None) if place == Place::Leaf => Vec::new(),
+    let (facts, rest) = fields.split_first_chunk::<6>()?;
+    let is_extensions = |field: &AnyRef<'_>| field.tag() == EXTENSIONS;
+    let extensions = match (version, rest) {
+        (2, [last]) if is_extensions(last) => Some(supported(last.value(), place)?),
+        (0 | 1, _) if place == Place::Leaf && !rest.iter().any(is_extensions) => None,
         // A field that may restrict the certificate must not be dropped.
         _ => return None,
     };
-    let version = write(VERSION, &[&write(INTEGER, &[&[2]])]);
-    let copy = write(SEQUENCE, &[&version, facts, &extensions]);
+    let version = 2_u8.to_der().ok()?;
+    let mut fields = vec![AnyRef::new(VERSION, &version).ok()?];
+    fields.extend(facts);
+    if let Some(extensions) = &extensions {
+        fields.push(AnyRef::new(EXTENSIONS, extensions).ok()?);
+    }
+    let copy = fields.to_der().ok()?;
+    parts[0] = AnyRef::from_der(&copy).ok()?;
     Some(Adapted {
-        certificate: write(SEQUENCE, &[&copy, signature]).into(),
+        certificate: parts.to_der().ok()?.into(),
         signed: Some(Signed { copy, original }),
     })
 }
 
 /// The extensions without those that webpki would reject; `None` if it takes all.
-fn supported(mut extensions: Values<'_>, place: Place) -> Option<Vec<u8>> {
-    let mut list = Values(extensions.expect(SEQUENCE)?);
-    let count = list.0.len();
-    let mut kept = Vec::with_capacity(count);
-    while !list.is_empty() {
-        let (extension, rest) = list.split_next()?;
-        list = Values(rest);
-        let id = Values(Values(extension).expect(SEQUENCE)?).expect(OID)?;
-        let is_dropped =
-            POLICIES.contains(&id) || (place == Place::Leaf && id == BASIC_CONSTRAINTS);
-        if !is_dropped {
-            kept.extend_from_slice(extension);
-        }
-    }
-    (kept.len() < count).then(|| write(EXTENSIONS, &[&write(SEQUENCE, &[&kept])]))
+fn supported(extensions: &[u8], place: Place) -> Option<Vec<u8>> {
+    let mut extensions = Vec::<Vec<AnyRef<'_>>>::from_der(extensions).ok()?;
+    let count = extensions.len();
+    let is_dropped = |id: &AnyRef<'_>| {
+        POLICIES.contains(&id.value()) || (place == Place::Leaf && id.value() == BASIC_CONSTRAINTS)
+    };
+    extensions.retain(|extension| !extension.first().is_some_and(is_dropped));
+    (extensions.len() < count).then(|| extensions.to_der().ok())?
 }

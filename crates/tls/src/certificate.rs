@@ -3,25 +3,9 @@
 //!
 //! Signatures and dates are verified elsewhere.
 
-use crate::der::{
-    BOOLEAN, GENERALIZED_TIME, INTEGER, OCTETS, OID, SEQUENCE, SET, UTC_TIME, Values, magnitude,
-};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-
-/// 2.5.4.3, the common name.
-const COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
-/// 2.5.29.17, the subject alternative names.
-const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
-/// 2.5.29.19, the basic constraints.
-pub(crate) const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 0x13];
-/// The version, the first field of a certificate.
-pub(crate) const VERSION: u8 = 0xa0;
-/// The extensions, the last field of a certificate.
-pub(crate) const EXTENSIONS: u8 = 0xa3;
-/// A DNS name in the alternative names.
-const DNS_NAME: u8 = 0x82;
-/// An IP address in the alternative names.
-const IP_ADDRESS: u8 = 0x87;
+use x509_parser::extensions::GeneralName;
+use x509_parser::{parse_x509_certificate, parse_x509_crl};
 
 /// The serial number and the names in a certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,23 +23,22 @@ pub(crate) struct Facts {
 impl Facts {
     /// Parses a certificate; `None` if it is malformed.
     pub(crate) fn read(der: &[u8]) -> Option<Facts> {
-        let mut certificate = Values(Values(der).expect(SEQUENCE)?);
-        let mut body = Values(certificate.expect(SEQUENCE)?);
-        body.optional(VERSION);
-        let serial = magnitude(body.expect(INTEGER)?).to_vec();
-        body.expect(SEQUENCE)?; // the signature algorithm
-        body.expect(SEQUENCE)?; // the issuer
-        body.expect(SEQUENCE)?; // the validity
-        let subject = body.expect(SEQUENCE)?;
-        body.expect(SEQUENCE)?; // the public key
+        let (_, certificate) = parse_x509_certificate(der).ok()?;
+        let common_name = certificate.subject().iter_common_name().last();
+        let common_name = common_name.map_or(&[][..], |name| name.as_slice());
         let mut facts = Facts {
-            serial,
-            common_name: common_name(Values(subject))?,
+            serial: certificate.serial.to_bytes_be(),
+            common_name: String::from_utf8_lossy(common_name).into_owned(),
             ..Facts::default()
         };
-        while let Some((identifier, contents)) = body.next() {
-            if identifier == EXTENSIONS {
-                facts.read_extensions(Values(Values(contents).expect(SEQUENCE)?))?;
+        let names = certificate.subject_alternative_name().ok()?;
+        for name in names.iter().flat_map(|names| &names.value.general_names) {
+            match name {
+                GeneralName::DNSName(name) => facts.dns_names.push((*name).to_owned()),
+                GeneralName::IPAddress(bytes) => facts.addresses.push(address(bytes)?),
+                // Without this name, the certificate might seem to be valid for any place.
+                GeneralName::Invalid(..) => return None,
+                _ => {}
             }
         }
         Some(facts)
@@ -64,30 +47,6 @@ impl Facts {
     /// Whether it has any DNS name or IP address.
     pub(crate) fn names_a_place(&self) -> bool {
         !self.dns_names.is_empty() || !self.addresses.is_empty()
-    }
-
-    fn read_extensions(&mut self, mut extensions: Values<'_>) -> Option<()> {
-        while !extensions.is_empty() {
-            let mut extension = Values(extensions.expect(SEQUENCE)?);
-            let id = extension.expect(OID)?;
-            extension.optional(BOOLEAN);
-            let value = extension.expect(OCTETS)?;
-            if id == ALTERNATIVE_NAMES {
-                self.read_names(Values(Values(value).expect(SEQUENCE)?))?;
-            }
-        }
-        Some(())
-    }
-
-    fn read_names(&mut self, mut names: Values<'_>) -> Option<()> {
-        while !names.is_empty() {
-            match names.next()? {
-                (DNS_NAME, name) => self.dns_names.push(String::from_utf8(name.to_vec()).ok()?),
-                (IP_ADDRESS, bytes) => self.addresses.push(address(bytes)?),
-                _ => {}
-            }
-        }
-        Some(())
     }
 }
 
@@ -99,46 +58,12 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
     Some(Ipv6Addr::from(bytes).into())
 }
 
-fn common_name(mut name: Values<'_>) -> Option<String> {
-    let mut found = String::new();
-    while !name.is_empty() {
-        let mut attributes = Values(name.expect(SET)?);
-        while !attributes.is_empty() {
-            let mut attribute = Values(attributes.expect(SEQUENCE)?);
-            let id = attribute.expect(OID)?;
-            let (_, text) = attribute.next()?;
-            if id == COMMON_NAME {
-                found = String::from_utf8_lossy(text).into_owned();
-            }
-        }
-    }
-    Some(found)
-}
-
 /// The serial numbers in a certificate revocation list, without leading zeros; `None` if it is
 /// malformed.
 pub(crate) fn revoked_serials(der: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let mut list = Values(Values(der).expect(SEQUENCE)?);
-    let mut body = Values(list.expect(SEQUENCE)?);
-    body.optional(INTEGER); // the version
-    body.expect(SEQUENCE)?; // the signature algorithm
-    body.expect(SEQUENCE)?; // the issuer
-    let time = |body: &mut Values<'_>| {
-        body.optional(UTC_TIME)
-            .or_else(|| body.optional(GENERALIZED_TIME))
-            .is_some()
-    };
-    if !time(&mut body) {
-        return None;
-    }
-    time(&mut body); // the next update, if it is given
-    let mut entries = Values(body.optional(SEQUENCE).unwrap_or_default());
-    let mut serials = Vec::new();
-    while !entries.is_empty() {
-        let mut entry = Values(entries.expect(SEQUENCE)?);
-        serials.push(magnitude(entry.expect(INTEGER)?).to_vec());
-    }
-    Some(serials)
+    let (_, list) = parse_x509_crl(der).ok()?;
+    let revoked = list.iter_revoked_certificates();
+    Some(revoked.map(|one| one.serial().to_bytes_be()).collect())
 }
 
 #[cfg(test)]

@@ -13,7 +13,6 @@
 mod adapted;
 mod certificate;
 mod client_flags;
-mod der;
 mod ends;
 mod error;
 mod files;

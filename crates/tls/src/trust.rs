@@ -233,8 +233,8 @@ impl ExtendedKeyUsageValidator for Usage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::certificate::VERSION;
-    use crate::der::{SEQUENCE, Values, write};
+    use der::asn1::{AnyRef, BitStringRef};
+    use der::{Decode, Encode as _};
     use rcgen::{
         BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose as Purpose, IsCa,
         Issuer, KeyPair, KeyUsagePurpose, SigningKey as _, date_time_ymd,
@@ -272,19 +272,17 @@ mod tests {
         certificate: &CertificateDer<'_>,
         by: &Issuer<'_, KeyPair>,
     ) -> CertificateDer<'static> {
-        let parts = Values(Values(certificate).expect(SEQUENCE).unwrap());
-        let (signed, signature) = parts.split_next().unwrap();
-        let mut body = Values(Values(signed).expect(SEQUENCE).unwrap());
-        body.expect(VERSION).unwrap();
-        let start = body.0;
-        for _ in 0..6 {
-            body.next().unwrap();
-        }
-        let signed = write(SEQUENCE, &[&start[..start.len() - body.0.len()]]);
-        let (kind, _) = Values(signature).split_next().unwrap();
+        let parts = <Vec<AnyRef<'_>> as Decode>::from_der(certificate).unwrap();
+        let fields: Vec<AnyRef<'_>> = parts[0].decode_as().unwrap();
+        let signed = fields[1..7].to_vec().to_der().unwrap();
         let signature = by.key().sign(&signed).unwrap();
-        let signature = write(0x03, &[&[0], &signature]);
-        write(SEQUENCE, &[&signed, kind, &signature]).into()
+        let signature = BitStringRef::from_bytes(&signature)
+            .unwrap()
+            .to_der()
+            .unwrap();
+        let any = |bytes| <AnyRef<'_> as Decode>::from_der(bytes).unwrap();
+        let parts = vec![any(&signed), parts[1], any(&signature)];
+        parts.to_der().unwrap().into()
     }
 
     fn check(

@@ -65,7 +65,7 @@ pub(crate) use visit::{Leaves, WholeLeaf};
 /// A leaf with more entries is split when a write replaces it. Larger leaves cost more to copy, smaller ones
 /// more to find. Unit tests use small nodes, so that small histories make deep trees; integration tests use the
 /// real size.
-pub(crate) const LEAF_ENTRIES_FULL: usize = if cfg!(test) { 8 } else { 64 };
+const LEAF_ENTRIES_FULL: usize = if cfg!(test) { 8 } else { 64 };
 /// Maximum entries and recent writes of a leaf. A full leaf still takes all the writes that fit in place.
 const LEAF_ENTRIES_MAX: usize = LEAF_ENTRIES_FULL + recent::WRITES_MAX;
 /// Bytes of keys at which a leaf with several entries is split.

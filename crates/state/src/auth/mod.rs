@@ -20,7 +20,8 @@ pub use requests::Checks;
 pub use rights::{Access, Authorized, Requester};
 
 use crate::applied::{Fatal, Response};
-use crate::base64;
+use base64::Engine as _;
+use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use bytes::Bytes;
 use rights::{Rights, RightsByUser};
 use std::collections::BTreeMap;
@@ -532,8 +533,13 @@ fn password(options: Option<UserAddOptions>, hashed: &str) -> Result<Bytes, ApiE
     if no_password(options) {
         return Ok(Bytes::new());
     }
-    let hash = base64::decode(hashed).ok_or(ApiError::NoPasswordUser)?;
-    Ok(hash.into())
+    // Members of etcd decode the same entry. Go skips line breaks and ignores spare bits.
+    const AS_IN_GO: GeneralPurpose = GeneralPurpose::new(
+        &base64::alphabet::STANDARD,
+        GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
+    );
+    let hash = AS_IN_GO.decode(hashed.replace(['\r', '\n'], ""));
+    hash.map(Bytes::from).map_err(|_| ApiError::NoPasswordUser)
 }
 
 /// Removes a role from a user's list. Returns whether it was there.
@@ -554,5 +560,22 @@ fn everything() -> Permission {
         perm_type: Type::Readwrite as i32,
         key: Bytes::new(),
         range_end: Bytes::from_static(&[0]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::password;
+
+    #[test]
+    fn a_hash_is_decoded_as_in_go() {
+        for (text, hash) in [("", ""), ("Zh==", "f"), ("Zm9v\r\nYmFy\n", "foobar")] {
+            assert_eq!(password(None, text), Ok(hash.into()), "{text:?}");
+        }
+        for bad in [
+            "Z", "Zg", "Zg=", "Z===", "====", "Zm9v=", "Z=g=", "Zm 9", "Zm-_",
+        ] {
+            assert!(password(None, bad).is_err(), "{bad:?}");
+        }
     }
 }

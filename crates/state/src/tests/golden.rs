@@ -2,6 +2,7 @@
 
 use super::{apply, config, flushed, gunzip, opened, wal};
 use crate::{State, read_hash_kv, read_range};
+use base64::prelude::*;
 use serde_json::Value;
 use tenet_base::LeaseId;
 use tenet_proto::etcdserverpb::{HashKvRequest, RangeRequest};
@@ -29,7 +30,9 @@ fn lines(text: &str) -> Vec<Value> {
 
 /// Bytes as in etcdctl's JSON, which omits empty ones.
 fn bytes(value: &Value) -> Vec<u8> {
-    crate::base64::decode(value.as_str().unwrap_or_default()).unwrap()
+    BASE64_STANDARD
+        .decode(value.as_str().unwrap_or_default())
+        .unwrap()
 }
 
 fn number(value: &Value) -> i64 {

@@ -9,6 +9,7 @@ use crate::{
     ConfApplied, Response, State, check_delete_range, check_put, check_range, check_txn,
     is_read_only, read_hash_kv, read_range, read_txn,
 };
+use base64::prelude::*;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::prost::Message;
@@ -261,7 +262,9 @@ fn every_table_is_etcds_byte_for_byte() {
     let json = include_str!("../../testdata/history/buckets.json");
     let json: Vec<serde_json::Value> = serde_json::from_str(json).unwrap();
     let field = |entry: &serde_json::Value, name| {
-        crate::base64::decode(entry[name].as_str().unwrap_or_default()).unwrap()
+        BASE64_STANDARD
+            .decode(entry[name].as_str().unwrap_or_default())
+            .unwrap()
     };
     let mut expected: Vec<_> = json
         .iter()
