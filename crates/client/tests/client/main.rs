@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! cargo test -p tenet-client --test client
-//! ETCD=<server> cargo test -p tenet-client --test client
+//! ETCD=<server> cargo test -p tenet-client --test client -- --ignored
 //! ```
 
 mod calls;

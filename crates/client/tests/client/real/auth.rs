@@ -44,8 +44,9 @@ async fn end_tokens(root: &Client) {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn calls_and_streams_go_on_when_tokens_end() {
-    let server = start!();
+    let server = start().await;
     let anyone = server.client();
     add_user(&anyone, "root").await;
     add_user(&anyone, "u").await;

@@ -1,5 +1,4 @@
-//! Tests with a real server, which the variable `ETCD` names. Without it each test only prints that
-//! it checks nothing.
+//! Tests with a real server, which the variable `ETCD` names. They run with `--ignored`.
 
 mod auth;
 mod concurrency;
@@ -12,16 +11,9 @@ use tenet_client::{Client, Update, Watch};
 
 use crate::scripted::soon;
 
-/// Starts a server. Without `ETCD` the test returns.
-macro_rules! start {
-    () => {
-        match crate::real::server::Server::start(&[]).await {
-            Some(server) => server,
-            None => return eprintln!("not checked: ETCD must name a server"),
-        }
-    };
+async fn start() -> server::Server {
+    server::Server::start(&[]).await
 }
-pub(crate) use start;
 
 async fn put(client: &Client, key: &str, value: impl Into<bytes::Bytes>) -> i64 {
     let put = PutRequest {

@@ -14,8 +14,8 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) async fn start(flags: &[&str]) -> Option<Server> {
-        let binary = std::env::var_os("ETCD")?;
+    pub(crate) async fn start(flags: &[&str]) -> Server {
+        let binary = std::env::var_os("ETCD").expect("ETCD names a server");
         let folder = tempfile::tempdir().unwrap();
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let ports = listeners
@@ -29,7 +29,7 @@ impl Server {
             folder,
         };
         server.wait_until_healthy().await;
-        Some(server)
+        server
     }
 
     /// Kills the server with SIGKILL, and starts it again with the same directory and ports.

@@ -19,8 +19,9 @@ fn options() -> WatchOptions {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn changes_come_as_they_were_made() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut all = client.watch(options().prev_kv()).await.unwrap();
     let mut deletions = client.watch(options().no_puts()).await.unwrap();
@@ -49,8 +50,9 @@ async fn changes_come_as_they_were_made() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn nothing_is_lost_or_doubled_while_the_server_is_killed() {
-    let mut server = start!();
+    let mut server = start().await;
     let client = server.client();
     let mut watch = client.watch(options()).await.unwrap();
     let stop = Arc::new(AtomicBool::new(false));
@@ -93,8 +95,9 @@ async fn nothing_is_lost_or_doubled_while_the_server_is_killed() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn a_watch_reports_a_compaction_and_continues() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut last = 0;
     for _ in 0..10 {
@@ -126,8 +129,9 @@ async fn a_watch_reports_a_compaction_and_continues() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn a_revision_larger_than_a_message_comes_whole() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut watch = client.watch(options().prev_kv()).await.unwrap();
     let whole = client.watch(options().prev_kv().unfragmented());
@@ -157,8 +161,9 @@ async fn a_revision_larger_than_a_message_comes_whole() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn a_thousand_watches_each_get_their_own() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut beginning = tokio::task::JoinSet::new();
     for at in 0..1_000 {
@@ -177,8 +182,9 @@ async fn a_thousand_watches_each_get_their_own() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn a_late_reader_gets_everything_in_order() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut late = client.watch(options()).await.unwrap();
     let mut prompt = client.watch(options()).await.unwrap();
@@ -198,8 +204,9 @@ async fn a_late_reader_gets_everything_in_order() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn progress_is_reported_on_request() {
-    let server = start!();
+    let server = start().await;
     let client = server.client();
     let mut watch = client.watch(options()).await.unwrap();
     let revision = put(&client, "other", "v").await;
@@ -211,8 +218,9 @@ async fn progress_is_reported_on_request() {
 }
 
 #[tokio::test]
+#[ignore = "needs a server in ETCD"]
 async fn a_watch_of_an_empty_range_is_rejected() {
-    let server = start!();
+    let server = start().await;
     let options = WatchOptions::new(KeyRange::between("b", "a"));
     let refused = server.client().watch(options).await;
     let reason = "mvcc: watcher range is empty".to_owned();
