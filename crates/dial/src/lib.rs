@@ -9,6 +9,7 @@
 //! There is no timeout here: the caller drops the future.
 
 mod listen;
+pub mod owner;
 mod tunnel;
 
 pub use listen::listen;

@@ -202,7 +202,7 @@ fn bind_tcp(url: &Url, options: SocketOptions) -> Result<Listener, ListenError> 
         address: url.host.clone(),
         reason: error_words(&error),
         owner: (error.kind() == io::ErrorKind::AddrInUse)
-            .then(|| port_owner(at.port()))
+            .then(|| tenet_dial::owner::listener(at.port()))
             .flatten(),
     };
     let listener = tenet_dial::listen(at, options.reuse_port)
@@ -255,48 +255,6 @@ fn resolve(url: &Url) -> Result<SocketAddr, ListenError> {
         Some(address) => Ok(*address),
         None => Err(wrong("no address".into())),
     }
-}
-
-/// The process that listens on a TCP port, as `name (pid 123)`, if `/proc` shows it.
-fn port_owner(port: u16) -> Option<String> {
-    let inode = ["/proc/net/tcp", "/proc/net/tcp6"]
-        .into_iter()
-        .find_map(|table| {
-            let table = std::fs::read_to_string(table).ok()?;
-            listening_inode(&table, port).map(str::to_owned)
-        })?;
-    let target = format!("socket:[{inode}]");
-    for process in std::fs::read_dir("/proc").ok()?.flatten() {
-        let name = process.file_name();
-        let Some(pid) = name
-            .to_str()
-            .filter(|name| name.bytes().all(|b| b.is_ascii_digit()))
-        else {
-            continue;
-        };
-        // The files of other users' processes are not readable.
-        let Ok(files) = std::fs::read_dir(process.path().join("fd")) else {
-            continue;
-        };
-        let holds = |file: std::fs::DirEntry| {
-            std::fs::read_link(file.path()).is_ok_and(|link| link.as_os_str() == target.as_str())
-        };
-        if files.flatten().any(holds) {
-            let name = std::fs::read_to_string(process.path().join("comm")).unwrap_or_default();
-            return Some(format!("{} (pid {pid})", name.trim()));
-        }
-    }
-    None
-}
-
-/// The inode of the socket that listens on `port`, from the text of `/proc/net/tcp`.
-fn listening_inode(table: &str, port: u16) -> Option<&str> {
-    const LISTEN: &str = "0A";
-    let suffix = format!(":{port:04X}");
-    table.lines().skip(1).find_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.len() > 9 && fields[1].ends_with(&suffix) && fields[3] == LISTEN).then(|| fields[9])
-    })
 }
 
 impl AsyncRead for Connection {
@@ -465,14 +423,5 @@ mod tests {
         assert!(UnixStream::connect(&path).await.is_ok());
         drop(listener);
         assert!(!path.exists());
-    }
-
-    #[test]
-    fn the_inode_of_a_listening_socket_is_found() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
-             0: 0100007F:094B 00000000:0000 01 00000000:00000000 00:00000000 00000000     0        0 111 1\n\
-             1: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 222 1\n";
-        assert_eq!(listening_inode(table, 2379), Some("222"));
-        assert_eq!(listening_inode(table, 2380), None);
     }
 }

@@ -16,7 +16,6 @@ mod place;
 mod relay;
 mod run;
 mod screen;
-mod sockets;
 mod status;
 
 use std::ffi::OsString;

@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::UpError;
 use crate::options::Options;
-use crate::sockets;
 
 /// The file that marks the directory of a cluster.
 const PLAN: &str = "up.json";
@@ -162,7 +161,7 @@ fn take(plan: Plan) -> Result<Vec<TcpListener>, UpError> {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|_| UpError::Port {
             port,
             member: at + 1,
-            owner: sockets::listener(port),
+            owner: tenet_dial::owner::listener(port),
         })
     };
     let ports = ports(plan).into_iter().enumerate();

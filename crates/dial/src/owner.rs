@@ -7,13 +7,15 @@ const ESTABLISHED: &str = "01";
 const LISTENING: &str = "0A";
 
 /// The process, out of some, that opened the connection from one local port to another.
-pub(crate) fn opener(from: u16, to: u16, among: &[u32]) -> Option<u32> {
+#[must_use]
+pub fn opener(from: u16, to: u16, among: &[u32]) -> Option<u32> {
     let inode = socket(|local, remote, state| (local, remote, state) == (from, to, ESTABLISHED))?;
     among.iter().copied().find(|pid| holds(*pid, &inode))
 }
 
 /// The name and id of the process that listens on a port. Processes of other users are not found.
-pub(crate) fn listener(port: u16) -> Option<String> {
+#[must_use]
+pub fn listener(port: u16) -> Option<String> {
     let inode = socket(|local, _, state| (local, state) == (port, LISTENING))?;
     let processes = fs::read_dir("/proc").ok()?.flatten();
     let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
