@@ -19,8 +19,15 @@ const POLICIES: [&[u8]; 3] = [&[0x55, 0x1d, 32], &[0x55, 0x1d, 33], &[0x55, 0x1d
 /// The identifier of `basicConstraints`.
 const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 19];
 /// The first and the last field of the signed part.
-const VERSION: Tag = TagNumber(0).context_specific(true);
-const EXTENSIONS: Tag = TagNumber(3).context_specific(true);
+const VERSION: Tag = field(0);
+const EXTENSIONS: Tag = field(3);
+
+const fn field(number: u32) -> Tag {
+    Tag::ContextSpecific {
+        constructed: true,
+        number: TagNumber(number),
+    }
+}
 
 /// A certificate for webpki.
 #[derive(Debug)]

@@ -530,15 +530,3 @@ fn a_report_of_an_earlier_term_makes_nothing_stable() {
         [(2, 4), (4, 5)]
     );
 }
-
-fn entries_of(log: &MemoryLog) -> Vec<Entry> {
-    let mut entries = Vec::new();
-    log.entries(
-        log.first_index(),
-        log.last_index().next(),
-        u64::MAX,
-        &mut entries,
-    )
-    .expect("its own entries");
-    entries
-}

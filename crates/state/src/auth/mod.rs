@@ -562,20 +562,3 @@ fn everything() -> Permission {
         range_end: Bytes::from_static(&[0]),
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::password;
-
-    #[test]
-    fn a_hash_is_decoded_as_in_go() {
-        for (text, hash) in [("", ""), ("Zh==", "f"), ("Zm9v\r\nYmFy\n", "foobar")] {
-            assert_eq!(password(None, text), Ok(hash.into()), "{text:?}");
-        }
-        for bad in [
-            "Z", "Zg", "Zg=", "Z===", "====", "Zm9v=", "Z=g=", "Zm 9", "Zm-_",
-        ] {
-            assert!(password(None, bad).is_err(), "{bad:?}");
-        }
-    }
-}

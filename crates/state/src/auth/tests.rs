@@ -124,3 +124,15 @@ fn equal_items_are_in_the_order_of_go() {
         assert_eq!(actual, order, "{keys:?}");
     }
 }
+
+#[test]
+fn a_hash_is_decoded_as_in_go() {
+    for (text, hash) in [("", ""), ("Zh==", "f"), ("Zm9v\r\nYmFy\n", "foobar")] {
+        assert_eq!(super::password(None, text), Ok(hash.into()), "{text:?}");
+    }
+    for bad in [
+        "Z", "Zg", "Zg=", "Z===", "====", "Zm9v=", "Z=g=", "Zm 9", "Zm-_",
+    ] {
+        assert!(super::password(None, bad).is_err(), "{bad:?}");
+    }
+}
