@@ -1,5 +1,10 @@
 // The entry point of the console's page, and the only file that its first keys wait for. It reads and
 // draws them, and then loads the application. What it imports must do without Svelte.
+//
+// The console is a client like any other: it calls its own member with JSON and WebSockets, and has
+// the rights of its user. `api/` is that client, `shell/` has the routes, the log-in and the
+// commands, `ui/` the shared components, and `../design/` what the console shares with the lab. A
+// folder with pages lists them in its `pages.ts`, so that a page can be loaded on first use.
 
 import font from "@fontsource-variable/atkinson-hyperlegible-next/files/atkinson-hyperlegible-next-latin-wght-normal.woff2";
 import { callAhead, dropCallsAhead } from "./api/client.ts";

@@ -5,6 +5,8 @@
 //! [`RequestBody`] and a [`Responder`]. Responses are framed into one buffer, which leaves in one
 //! write. Where the standard leaves a choice, the behaviour is that of grpc-go.
 //!
+//! Tenet has its own HTTP/2 because the `h2` library took two thirds of the CPU time of a get.
+//!
 //! Invariants: no input causes a panic; what a client can make a connection keep is bounded by the
 //! limits in `tenet_base::limits`; a stream exists from its HEADERS frame until its response is
 //! framed or it is reset; an idle connection holds no large buffer.

@@ -2,6 +2,9 @@
 //!
 //! They may be on the disk, and every write and linearizable read would wait for it with the applier. So
 //! that leaves placeholders, and whoever waits for the response reads them.
+//!
+//! The exception is a range that is sorted by value: the applier needs the values to order the
+//! keys.
 
 use crate::progress::Progress;
 use std::sync::Arc;

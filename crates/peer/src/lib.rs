@@ -11,6 +11,10 @@
 //!                  └────────▶ pipeline ──▶ POST /raft ═════▶ server ───────┘
 //! ```
 //!
+//! An idle stream carries heartbeats of its own, and a connection that stays silent is closed. The
+//! protocol is etcd's, so either end can be etcd. A member announces in a header of its requests
+//! that it also accepts snapshots as a stream of entries.
+//!
 //! Invariants: sending never waits; messages that do not fit into a queue are dropped and reported,
 //! since Raft sends them again. Messages of one stream arrive in order or not at all. Messages from
 //! removed members, or for another receiver, are rejected. The transport does not know what a

@@ -3,6 +3,10 @@
 //! Each actor of `tenet-member` has a named thread that reads from a [`mailbox`]. The transports
 //! call [`Node`] from their own tasks. This crate decides nothing about data: it moves messages,
 //! runs disk operations in order, and exits the process after a fatal error.
+//!
+//! It does decide about timing, and the simulator does not run these rules: back-pressure from a
+//! slow store (`store_lag`), the pacing of background work (`disk`, `store_thread`), delayed
+//! messages and wake-ups (`held_commits`, `late_wake`), and retries (`write`, `leases`, `forward`).
 
 mod auth;
 mod background;

@@ -261,7 +261,8 @@ impl Node {
     }
 
     /// Builds the state in the background and hands it to the consensus actor. Its values go into drafts of
-    /// the store, or else into a file beside `path`.
+    /// the store, or else into a file beside `path`. Unlike sending, building is not paced, since this
+    /// member is behind until it is done.
     async fn install(
         &self,
         message: Message,

@@ -171,7 +171,7 @@ pub(crate) fn unpack<T>(mail: &mut Vec<Mail<T>>, into: &mut Vec<T>) -> bool {
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Entries that a light batch of the consensus thread appends.
+/// A batch that appends more entries counts as load, under which the consensus thread is woken later.
 const LIGHT_ENTRIES_MAX: usize = 8;
 /// Entries that cost the consensus thread less to free than to hand over.
 const FREED_ENTRIES_MAX: usize = 128;

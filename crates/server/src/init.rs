@@ -47,7 +47,8 @@ pub(crate) fn runtime() -> Result<Runtime, String> {
 
 /// Starts the threads for connections between members. On the workers of an overloaded member, each
 /// message of Raft would wait for all calls of its clients: the writes of the whole cluster would stall,
-/// and a leader would lose its term.
+/// and a leader would lose its term. The price is that rounds with peers stay small and frequent
+/// under overload, which takes CPU time from the clients.
 pub(crate) fn peer_runtime() -> Result<Runtime, String> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();

@@ -12,6 +12,7 @@ use http_body_util::Full;
 use serde_json::json;
 
 /// The content security policy: the page loads only its own files, and no other page can embed it.
+/// Inline scripts and styles are not allowed.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                       font-src 'self'; connect-src 'self'; manifest-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";

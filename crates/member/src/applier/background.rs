@@ -1,4 +1,9 @@
 //! The applier's share of background work: the steps of compactions, and the jobs for the keeper.
+//!
+//! A flush is due once the log has grown enough. It writes the segments that are only in memory,
+//! the small tables (leases, users, members), and now and then the index. The tables are written
+//! whole, so a start has no changes of tables to replay. To bound that cost, larger tables make
+//! flushes rarer.
 
 use super::Applier;
 use crate::apply_messages::ApplyOutputs;

@@ -5,6 +5,10 @@
 //! waiter of a proposal goes to the applier together with the entry, matched by (term, index). For
 //! a forwarded proposal, the applier finds the waiter by the id of the request.
 //!
+//! The actor never waits for the disk, so ticks and heartbeats go on during an fsync. A leader
+//! sends entries to its followers while its own log writer still writes them. The leader counts its
+//! own copy towards the quorum only after the fsync, even if it is the only voter.
+//!
 //! Invariants: entries reach the applier in index order, without a gap, each once, and only when
 //! they are committed and durable here. A waiter is completed at most once.
 //!

@@ -1,6 +1,9 @@
 //! Decides which entries stay in memory, and keeps them within their limits.
 //!
 //! Followers get entries only from memory. One that needs an earlier entry gets a snapshot of the whole store.
+//!
+//! The same limits give back-pressure: a member whose applier is too far behind its log takes no
+//! more entries from its peers.
 
 use super::Consensus;
 use crate::messages::{Notice, Outputs};

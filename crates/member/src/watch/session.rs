@@ -487,7 +487,8 @@ impl WatchSession {
         self.lags.len()
     }
 
-    /// Calls `change` with the slot of each watch. Changes may be routed in between.
+    /// Calls `change` with the slot of each watch. Routing needs the same lock, so the lock is
+    /// released between steps, and changes may be routed in between.
     fn each_in_hub(&self, change: impl Fn(&mut Hub, u32)) {
         let mut hub = self.shared.hub.lock();
         let slots = self.watches.values().filter_map(|watch| watch.slot);

@@ -1,4 +1,8 @@
 //! The reports in which members tell each other their status and health.
+//!
+//! A member fetches them from `/tenet/report` on the peer port, so that the console can show the
+//! whole cluster. The rules that judge a report are in `tenet-doctor`, which `tenet ctl doctor`
+//! also uses.
 
 use super::Peers;
 use crate::metrics;

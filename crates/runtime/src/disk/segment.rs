@@ -12,6 +12,9 @@
 //! the journal of the file system as well. That takes several times as long, and with values of a few
 //! kilobytes it would be every sync. So zeros are written ahead of small appends, for many blocks at once.
 //! They change no byte of the file, and touch no block that has records.
+//!
+//! A direct write that the system rejects for its alignment is not a failure of the disk, so it
+//! does not end the process. The append is written through the page cache instead.
 
 use super::system::{DIRECT_BYTES, open_direct, read_past_cache};
 use rustix::fs::{Advice, fadvise};

@@ -21,7 +21,8 @@ use std::time::Duration;
 use tenet_base::cores::Cores;
 use tenet_base::disk::{DiskError, DiskSpace, DiskView, FilePath, FileReader};
 
-/// `RWF_DONTCACHE` of Linux 6.14.
+/// `RWF_DONTCACHE` of Linux 6.14. Pages that such a read loads do not stay in the page cache, if the
+/// kernel and the file system support the flag.
 const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
 /// Linux shortens longer advice to the largest request or read-ahead of the disk, by default at least this.
 const ADVICE_BYTES: u64 = 128 * 1024;
