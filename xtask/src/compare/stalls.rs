@@ -27,7 +27,7 @@ A window without such a report is `calm`. The worst of those is shown too, from 
 The results depend on the host. On one with a newer EPYC (Zen 5), at fa5b2ef2, p99.9 of puts was 2.8 ms in a quiet store and at most 5.2 ms beside any work, and the start took 0.76 s.
 The snapshot is saved to the member's disk. It has more than 10 GB, and so has the one that a new member gets.
 That member shares the leader's core. It runs under `nice -n 10`, in place of a processor of its own: at equal priority, calls wait for the core while it replays the log.
-Its directory is in memory first, in place of a disk of its own, and then on the leader's disk. On a machine like this it [keeps only 64 MiB](internals/store-format.md#jobs) of the snapshot in the page cache.
+Its directory is in memory first, in place of a disk of its own, and then on the leader's disk. In these runs it kept only 64 MiB of the snapshot in the page cache.
 `defrag` returns after 30 s, so rewriting may go on at its usual pace beside the snapshot.
 
 ";
