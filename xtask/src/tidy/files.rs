@@ -12,6 +12,8 @@ const LEFTOVERS: [&str; 4] = [
     concat!("dbg", "!("),
     concat!("#[ign", "ore"),
 ];
+/// A test may be ignored if it needs something from outside the repository, and says what.
+const IGNORED_FOR_A_NEED: &str = concat!("#[ign", "ore = \"needs ");
 
 /// Texts that must not occur in any file: paths of one machine, and words about how the work is
 /// done instead of about the product.
@@ -89,7 +91,7 @@ fn rust(file: &TextFile) -> Vec<String> {
     }
     for (number, line) in file.text.lines().enumerate() {
         for leftover in LEFTOVERS {
-            if line.contains(leftover) {
+            if line.contains(leftover) && !line.contains(IGNORED_FOR_A_NEED) {
                 problems.push(format!(
                     "{}:{}: `{leftover}` must not be left in the code",
                     file.path,
