@@ -168,6 +168,7 @@ impl Running<'_> {
                 self.stdin = None;
                 Ok(())
             }
+            Step::End => self.wait_until(&what, |_| false),
             Step::Interrupt => self.signal(rustix::process::Signal::INT),
             Step::Terminate => self.signal(rustix::process::Signal::TERM),
         }

@@ -49,6 +49,8 @@ pub(crate) enum Step {
     Hidden,
     /// Writes to standard input.
     Input(&'static str),
+    /// Waits until the program has ended, with standard input still open.
+    End,
     /// Closes standard input.
     Close,
     /// Sends SIGINT.

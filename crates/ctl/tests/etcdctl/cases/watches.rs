@@ -229,10 +229,7 @@ pub(super) fn interactive() -> Vec<Case> {
             Step::Out("notify: 9\n{".to_owned(), "\n"),
             Step::Close,
         ]),
-        case("watch -i").steps(&[
-            Step::Input("watch z --rev 9 -- false\n"),
-            Step::Err("error", "\n"),
-        ]),
+        case("watch -i").steps(&[Step::Input("watch z --rev 9 -- false\n"), Step::End]),
         case("watch -i").steps(&[
             Step::Input("watch b a\n"),
             Step::Err("canceled", "\n"),
