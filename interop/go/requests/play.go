@@ -237,6 +237,7 @@ func (r *round) turn(ctx context.Context, s step) (*Difference, error) {
 // ask returns both responses, and whether they are as expected.
 func (r *round) ask(ctx context.Context, s step) (got [2]answer, same bool, err error) {
 	meant := meantBy(s)
+	allowed := func() bool { return meant != nil && meant.allows != nil && meant.allows(got[0], got[1]) }
 	switch {
 	case meant != nil && r.Reference == r.Tested:
 		// A server is compared with itself, so there is no intended difference.
@@ -246,7 +247,7 @@ func (r *round) ask(ctx context.Context, s step) (got [2]answer, same bool, err 
 		return got, meant.want(got[1]), nil
 	case s.page != nil:
 		both(func(i int) { got[i] = r.peers[i].get(ctx, s.page) })
-		return got, got[0].equal(got[1]), nil
+		return got, allowed() || got[0].equal(got[1]), nil
 	}
 	asked := [2]step{s, s}
 	if meant != nil && meant.instead != nil {
@@ -261,7 +262,7 @@ func (r *round) ask(ctx context.Context, s step) (got [2]answer, same bool, err 
 		defer calls[i].cancel()
 	}
 	got = r.await(ctx, calls)
-	if meant != nil && meant.allows != nil && meant.allows(got[0], got[1]) {
+	if allowed() {
 		return got, true, nil
 	}
 	if got[0].equal(got[1]) {
