@@ -12,8 +12,7 @@ use crate::tell::Said;
 use crate::trace::{Change, ClientOp, Condition, Event, State, Vitals};
 use crate::view::{Around, History, Shown};
 
-/// The properties that the lab shows. The other one, progress,
-/// holds only without faults.
+/// The properties that the lab shows. It leaves out progress, which holds only without faults.
 const WATCHED: [Property; 9] = [
     Property::ElectionSafety,
     Property::LeaderAppendOnly,

@@ -11,7 +11,7 @@ use crate::confchange::{self, Changed};
 use crate::error::StepError;
 use crate::log::EntryId;
 use crate::marks::{Mark, mark};
-use crate::raft::Raft;
+use crate::raft::{Raft, Role};
 use crate::store::{LogStore, conf_state_of};
 use crate::tracker::Tracker;
 
@@ -200,7 +200,6 @@ impl<S: LogStore> Raft<S> {
 
     /// Forgets the leader without leaving the term, so that other candidates are heard.
     pub fn forget_leader(&mut self) {
-        use crate::raft::Role;
         if self.role() == Role::Follower {
             self.leader = MemberId::ZERO;
         }

@@ -107,7 +107,7 @@ impl Node {
                 return Ok(ttls);
             }
             tokio::select! {
-                renewed = self.renew_all_here(ids) => return renewed,
+                renewed = self.renew_witnessed(ids, None) => return renewed,
                 () = self.follows() => {}
             }
         }
@@ -115,17 +115,10 @@ impl Node {
 
     /// Renews leases on this member, waiting until it leads. Returns each TTL in seconds, or 0 if the
     /// lease does not exist. Leases that can be renewed at once are not delayed by others that have to wait.
+    /// A witness may save the round that confirms leadership.
     ///
     /// # Errors
     /// If this member does not become leader in time, or the request times out.
-    pub async fn renew_all_here(&self, ids: &[LeaseId]) -> Result<Vec<i64>, ApiError> {
-        self.renew_witnessed(ids, None).await
-    }
-
-    /// Like [`Node::renew_all_here`]. A witness may save the round that confirms leadership.
-    ///
-    /// # Errors
-    /// As for one lease.
     pub async fn renew_witnessed(
         &self,
         ids: &[LeaseId],

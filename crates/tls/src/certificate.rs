@@ -111,6 +111,14 @@ mod tests {
     }
 
     #[test]
+    fn a_name_that_cannot_be_read_does_not_count_as_no_name() {
+        let mut der = certificate(&["a.example"], None);
+        let name = der.windows(9).position(|bytes| bytes == b"a.example");
+        der[name.unwrap()] = 0xff;
+        assert_eq!(Facts::read(&der), None);
+    }
+
+    #[test]
     fn every_cut_or_changed_certificate_is_read_or_rejected() {
         let der = certificate(&["a.example"], Some("m1"));
         for len in 0..der.len() {

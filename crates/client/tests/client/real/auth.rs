@@ -8,7 +8,8 @@ use tenet_client::{Client, Config, Credentials, Error, KeyRange, WatchOptions};
 use tenet_proto::ApiError;
 use tenet_proto::authpb::{Permission, permission};
 
-use super::{put, revisions, start};
+use super::server::Server;
+use super::{put, revisions};
 use crate::scripted::soon;
 
 const PASSWORD: &str = "pw";
@@ -46,7 +47,7 @@ async fn end_tokens(root: &Client) {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn calls_and_streams_go_on_when_tokens_end() {
-    let server = start().await;
+    let server = Server::start().await;
     let anyone = server.client();
     add_user(&anyone, "root").await;
     add_user(&anyone, "u").await;

@@ -10,7 +10,8 @@ use tenet_client::proto::{PutRequest, RangeRequest, RequestOp, TxnRequest, reque
 use tenet_client::{Client, ConcurrencyError, Error, KeyRange, Lock, Session};
 use tenet_proto::ApiError;
 
-use super::{put, start};
+use super::put;
+use super::server::Server;
 use crate::scripted::soon;
 
 async fn read(client: &Client, key: &str) -> u64 {
@@ -40,7 +41,7 @@ async fn guarded_put(client: &Client, lock: &Lock, value: &str) -> bool {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_lock_has_one_holder_and_its_revision_grows() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut workers = tokio::task::JoinSet::new();
     for _ in 0..8 {
@@ -74,7 +75,7 @@ async fn a_lock_has_one_holder_and_its_revision_grows() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_lock_passes_on_when_its_holder_is_gone_and_its_guard_fails() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let first = Session::new(&client, 60).await.unwrap();
     let second = Session::new(&client, 60).await.unwrap();
@@ -97,7 +98,7 @@ async fn a_lock_passes_on_when_its_holder_is_gone_and_its_guard_fails() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_dropped_wait_for_a_lock_does_not_block_others() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let [one, two, three] = [(); 3].map(|()| Session::new(&client, 60));
     let (one, two, three) = tokio::join!(one, two, three);
@@ -115,7 +116,7 @@ async fn a_dropped_wait_for_a_lock_does_not_block_others() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_wait_for_a_lock_ends_when_the_lease_is_lost() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let holder = Session::new(&client, 60).await.unwrap();
     let _lock = holder.lock("l").await.unwrap();
@@ -136,7 +137,7 @@ async fn a_wait_for_a_lock_ends_when_the_lease_is_lost() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_leader_is_elected_changed_and_replaced() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client().namespace("ns/");
     let mut observer = client.election_observer("e");
     let sees = async |observer: &mut tenet_client::concurrency::ElectionObserver| {
@@ -172,7 +173,7 @@ async fn a_leader_is_elected_changed_and_replaced() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn locks_of_the_server_and_of_the_client_exclude_each_other() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client().namespace("ns/");
     let session = Session::new(&client, 60).await.unwrap();
     let other = Session::new(&client, 60).await.unwrap();
@@ -194,7 +195,7 @@ async fn locks_of_the_server_and_of_the_client_exclude_each_other() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn elections_of_the_server_and_of_the_client_are_the_same() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client().namespace("ns/");
     let session = Session::new(&client, 60).await.unwrap();
     let service = client.election_service();

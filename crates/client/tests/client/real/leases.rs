@@ -6,13 +6,13 @@ use tenet_client::proto::{
 use tenet_client::{Error, KeyRange, LeaseEnd};
 use tenet_proto::ApiError;
 
-use super::start;
+use super::server::Server;
 use crate::scripted::soon;
 
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_lease_lives_and_ends_with_its_keys() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let grant = LeaseGrantRequest { ttl: 100, id: 7 };
     assert_eq!(client.lease_grant(grant).await.unwrap().ttl, 100);
@@ -53,7 +53,7 @@ async fn a_lease_lives_and_ends_with_its_keys() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_lease_outlives_its_time_while_it_is_kept_alive_and_the_server_is_killed() {
-    let mut server = start().await;
+    let mut server = Server::start().await;
     let client = server.client();
     let lease = client
         .lease_grant(LeaseGrantRequest { ttl: 2, id: 0 })
@@ -79,7 +79,7 @@ async fn a_lease_outlives_its_time_while_it_is_kept_alive_and_the_server_is_kill
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_lease_that_is_not_kept_alive_any_more_runs_out() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let lease = client
         .lease_grant(LeaseGrantRequest { ttl: 2, id: 0 })

@@ -11,10 +11,6 @@ use tenet_client::{Client, Update, Watch};
 
 use crate::scripted::soon;
 
-async fn start() -> server::Server {
-    server::Server::start(&[]).await
-}
-
 async fn put(client: &Client, key: &str, value: impl Into<bytes::Bytes>) -> i64 {
     let put = PutRequest {
         key: key.to_owned().into(),

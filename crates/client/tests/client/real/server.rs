@@ -14,7 +14,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) async fn start(flags: &[&str]) -> Server {
+    pub(crate) async fn start() -> Server {
         let binary = std::env::var_os("ETCD").expect("ETCD names a server");
         let folder = tempfile::tempdir().unwrap();
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -22,7 +22,7 @@ impl Server {
             .each_ref()
             .map(|listener| listener.local_addr().unwrap().port());
         drop(listeners);
-        let process = spawn(&binary, folder.path(), ports, flags);
+        let process = spawn(&binary, folder.path(), ports);
         let server = Server {
             process,
             ports,
@@ -36,7 +36,7 @@ impl Server {
     pub(crate) async fn restart(&mut self) {
         self.kill();
         let binary = std::env::var_os("ETCD").unwrap();
-        self.process = spawn(&binary, self.folder.path(), self.ports, &[]);
+        self.process = spawn(&binary, self.folder.path(), self.ports);
         self.wait_until_healthy().await;
     }
 
@@ -71,12 +71,7 @@ impl Drop for Server {
     }
 }
 
-fn spawn(
-    binary: &std::ffi::OsStr,
-    folder: &std::path::Path,
-    ports: [u16; 2],
-    flags: &[&str],
-) -> Child {
+fn spawn(binary: &std::ffi::OsStr, folder: &std::path::Path, ports: [u16; 2]) -> Child {
     let [client, peer] = ports.map(|port| format!("http://127.0.0.1:{port}"));
     Command::new(binary)
         .arg("--data-dir")
@@ -87,7 +82,6 @@ fn spawn(
         .args(["--initial-advertise-peer-urls", &peer])
         .args(["--initial-cluster", &format!("default={peer}")])
         .args(["--log-level", "error"])
-        .args(flags)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())

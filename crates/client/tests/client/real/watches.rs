@@ -11,7 +11,8 @@ use tenet_client::proto::{
 };
 use tenet_client::{KeyRange, Update, WatchError, WatchOptions};
 
-use super::{put, revisions, start};
+use super::server::Server;
+use super::{put, revisions};
 use crate::scripted::soon;
 
 fn options() -> WatchOptions {
@@ -21,7 +22,7 @@ fn options() -> WatchOptions {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn changes_come_as_they_were_made() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut all = client.watch(options().prev_kv()).await.unwrap();
     let mut deletions = client.watch(options().no_puts()).await.unwrap();
@@ -52,7 +53,7 @@ async fn changes_come_as_they_were_made() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn nothing_is_lost_or_doubled_while_the_server_is_killed() {
-    let mut server = start().await;
+    let mut server = Server::start().await;
     let client = server.client();
     let mut watch = client.watch(options()).await.unwrap();
     let stop = Arc::new(AtomicBool::new(false));
@@ -97,7 +98,7 @@ async fn nothing_is_lost_or_doubled_while_the_server_is_killed() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_watch_reports_a_compaction_and_continues() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut last = 0;
     for _ in 0..10 {
@@ -131,7 +132,7 @@ async fn a_watch_reports_a_compaction_and_continues() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_revision_larger_than_a_message_comes_whole() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut watch = client.watch(options().prev_kv()).await.unwrap();
     let whole = client.watch(options().prev_kv().unfragmented());
@@ -163,7 +164,7 @@ async fn a_revision_larger_than_a_message_comes_whole() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_thousand_watches_each_get_their_own() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut beginning = tokio::task::JoinSet::new();
     for at in 0..1_000 {
@@ -184,7 +185,7 @@ async fn a_thousand_watches_each_get_their_own() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_late_reader_gets_everything_in_order() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut late = client.watch(options()).await.unwrap();
     let mut prompt = client.watch(options()).await.unwrap();
@@ -206,7 +207,7 @@ async fn a_late_reader_gets_everything_in_order() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn progress_is_reported_on_request() {
-    let server = start().await;
+    let server = Server::start().await;
     let client = server.client();
     let mut watch = client.watch(options()).await.unwrap();
     let revision = put(&client, "other", "v").await;
@@ -220,7 +221,7 @@ async fn progress_is_reported_on_request() {
 #[tokio::test]
 #[ignore = "needs a server in ETCD"]
 async fn a_watch_of_an_empty_range_is_rejected() {
-    let server = start().await;
+    let server = Server::start().await;
     let options = WatchOptions::new(KeyRange::between("b", "a"));
     let refused = server.client().watch(options).await;
     let reason = "mvcc: watcher range is empty".to_owned();
