@@ -8,7 +8,7 @@ import (
 	"tenet.test/kubernetes/types"
 )
 
-const tablePath = "../../crates/kubernetes/src/types.txt"
+const tablePath = "../../crates/tools/kubernetes/src/types.txt"
 
 func main() {
 	earlier, err := os.ReadFile(tablePath)

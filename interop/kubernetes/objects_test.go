@@ -223,7 +223,7 @@ func TestTypesAreCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(table) != types.KeepRetired(types.Text(), string(table)) {
-		t.Fatal("crates/kubernetes/src/types.txt is stale: run `go run .` here")
+		t.Fatal("crates/tools/kubernetes/src/types.txt is stale: run `go run .` here")
 	}
 }
 

@@ -82,20 +82,18 @@ fn replace(document: &str, part: &Part, text: &str) -> Result<String, Failure> {
     Ok(format!("{}{text}{}", &document[..start], &document[stop..]))
 }
 
-fn crate_table(repo: &Repo) -> String {
-    let mut table = String::from("| crate | what it is | uses |\n|---|---|---|\n");
-    for plan in crates::PLAN {
-        let folder = format!("crates/{}", plan.folder);
-        let planned = if repo.path(&folder).is_dir() {
-            ""
-        } else {
-            " (not there yet)"
-        };
-        let uses = match plan.uses {
-            [] => "–".to_owned(),
-            uses => uses.join(", "),
-        };
-        table += &format!("| `{}`{planned} | {} | {uses} |\n", plan.folder, plan.what);
+fn crate_table(_: &Repo) -> String {
+    let mut table = String::from("| folder | crate | what it is | uses |\n|---|---|---|---|\n");
+    for group in ["core", "server", "tools", "testing"] {
+        for plan in crates::PLAN.iter().filter(|plan| plan.group == group) {
+            let (name, what) = (plan.name, plan.what);
+            let uses = if plan.uses.is_empty() {
+                "–"
+            } else {
+                plan.uses
+            };
+            table += &format!("| {group} | `{name}` | {what} | {uses} |\n");
+        }
     }
     table
 }

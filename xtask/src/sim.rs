@@ -1,4 +1,4 @@
-//! Runs simulated clusters (`crates/sim`, example `cluster_runs`) on all cores, at the lowest
+//! Runs simulated clusters (`crates/testing/sim`, example `cluster_runs`) on all cores, at the lowest
 //! priority.
 
 use std::process::Command;

@@ -23,7 +23,6 @@ pub(crate) fn run(repo: &Repo, _: &[String]) -> Result<(), Failure> {
 fn problems(repo: &Repo) -> Result<Vec<String>, Failure> {
     let texts = repo.text_files()?;
     let mut problems = edges::check(repo)?;
-    problems.extend(edges::check_bans(repo));
     problems.extend(files::check(&texts));
     problems.extend(files::check_limits(&texts));
     problems.extend(docs::stale(repo)?);

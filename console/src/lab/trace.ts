@@ -1,5 +1,5 @@
 // The types of the lab's API. A trace is a run of the consensus core: its first state, and the
-// changes of each event. The field names are those of crates/lab. Times are virtual, `_us` in
+// changes of each event. The field names are those of crates/testing/lab. Times are virtual, `_us` in
 // microseconds and `_ms` in milliseconds.
 
 /** A run of the random simulator, for looking into its failures. It accepts no actions. */

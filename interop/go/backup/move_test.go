@@ -118,7 +118,7 @@ func TestEmptyServer(t *testing.T) {
 // golden unpacks a snapshot that an older etcd wrote.
 func golden(t *testing.T, version string) string {
 	t.Helper()
-	packed, err := os.Open("../../../crates/bolt/testdata/etcd-" + version + ".db.gz")
+	packed, err := os.Open("../../../crates/core/bolt/testdata/etcd-" + version + ".db.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	protoFolder = "../../../crates/proto/proto"
+	protoFolder = "../../../crates/core/proto/proto"
 	// The lease of many keys.
 	leaseID = 7
 )

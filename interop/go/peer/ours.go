@@ -1,7 +1,7 @@
 // Package peer tests the peer transport of Tenet ("ours") against that of etcd ("theirs").
 //
 // Ours runs in a small program that reads commands and prints the messages that it receives:
-// crates/peer/examples/peer_end.rs, whose path is in PEER. Theirs is the unchanged package rafthttp
+// crates/server/peer/examples/peer_end.rs, whose path is in PEER. Theirs is the unchanged package rafthttp
 // of etcd 3.7.5.
 package peer
 

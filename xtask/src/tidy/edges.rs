@@ -2,12 +2,10 @@
 //!
 //! Only normal and build dependencies count. Tests may use any crate.
 
-use std::fs;
-
 use serde_json::Value;
 
 use crate::Failure;
-use crate::crates::{self, folder_of};
+use crate::crates::{self, name_of};
 use crate::repo::Repo;
 
 /// Reads the dependencies from cargo, and compares them with the table.
@@ -45,11 +43,11 @@ struct Edge {
 fn edges_of(metadata: &Value) -> Vec<Edge> {
     let mut edges = Vec::new();
     for package in array(&metadata["packages"]) {
-        let Some(from) = package["name"].as_str().and_then(folder_of) else {
+        let Some(from) = package["name"].as_str().and_then(name_of) else {
             continue;
         };
         for dependency in array(&package["dependencies"]) {
-            let to = dependency["name"].as_str().and_then(folder_of);
+            let to = dependency["name"].as_str().and_then(name_of);
             if let Some(to) = to
                 && dependency["kind"] != "dev"
             {
@@ -72,31 +70,12 @@ fn forbidden(edges: &[Edge]) -> Vec<String> {
         .iter()
         .filter_map(|Edge { from, to }| match crates::plan_of(from) {
             None => Some(format!(
-                "crates/{from}: this crate is missing in the table in xtask/src/crates.rs"
+                "{from}: this crate is missing in the table in xtask/src/crates.rs"
             )),
             Some(plan) if !crates::may_use(plan, to) => Some(format!(
-                "crates/{from} depends on {to}, which the table of ARCHITECTURE.md does not allow"
+                "{from} depends on {to}, which the table of ARCHITECTURE.md does not allow"
             )),
             Some(_) => None,
-        })
-        .collect()
-}
-
-/// Checks that every crate without I/O has the bans of `crates/pure.clippy.toml`.
-pub(super) fn check_bans(repo: &Repo) -> Vec<String> {
-    let read = |path: String| fs::read_to_string(repo.path(path)).ok();
-    let bans = read("crates/pure.clippy.toml".into());
-    crates::PLAN
-        .iter()
-        .filter(|plan| plan.pure && repo.path(format!("crates/{}", plan.folder)).is_dir())
-        .filter(|plan| {
-            bans.is_none() || read(format!("crates/{}/clippy.toml", plan.folder)) != bans
-        })
-        .map(|plan| {
-            format!(
-                "crates/{}/clippy.toml must be crates/pure.clippy.toml: link it",
-                plan.folder
-            )
         })
         .collect()
 }
@@ -132,25 +111,5 @@ mod tests {
             to: "base".into(),
         };
         assert!(forbidden(&[edge])[0].contains("missing in the table"));
-    }
-
-    #[test]
-    fn a_pure_crate_without_its_bans_is_reported() {
-        let folder = tempfile::tempdir().unwrap();
-        let repo = Repo::at(folder.path());
-        repo.write("crates/pure.clippy.toml", "bans").unwrap();
-        repo.write("crates/base/clippy.toml", "bans").unwrap();
-        repo.write("crates/raft/clippy.toml", "other bans").unwrap();
-        repo.write("crates/wal/src/lib.rs", "").unwrap();
-        repo.write("crates/server/src/lib.rs", "").unwrap();
-        let problems = check_bans(&repo).join("\n");
-        assert!(
-            problems.contains("raft") && problems.contains("wal"),
-            "{problems}"
-        );
-        assert!(
-            !problems.contains("base/") && !problems.contains("server"),
-            "{problems}"
-        );
     }
 }

@@ -33,11 +33,11 @@ const BANNED_TEXTS: [&str; 11] = [
 
 /// The crate that turns bytes into calls, and what must not stand in it outside of its tests: errors
 /// of the API and policies are rules about calls, which are in `tenet-api` and behind it.
-const TRANSPORT: &str = "crates/transport/src/";
+const TRANSPORT: &str = "crates/server/transport/src/";
 const RULES: [&str; 2] = ["ApiError::", ".policy()"];
 
 /// The file with all limits.
-const LIMITS: &str = "crates/base/src/limits.rs";
+const LIMITS: &str = "crates/core/base/src/limits.rs";
 
 /// The document that names the modules with unsafe code.
 const STYLE: &str = "docs/internals/style.md";
@@ -105,7 +105,7 @@ fn rust(file: &TextFile) -> Vec<String> {
 
 fn unsafe_without_name(file: &TextFile, style: Option<&TextFile>) -> Option<String> {
     let allows = file.text.contains(concat!("allow(unsafe", "_code)"));
-    let package = file.path.split('/').nth(1).unwrap_or_default();
+    let package = file.path.split('/').nth(2).unwrap_or_default();
     let named = style.is_some_and(|style| style.text.contains(&format!("tenet-{package}")));
     (allows && !named).then(|| {
         format!(
@@ -125,7 +125,7 @@ fn rules_in_transport(file: &TextFile) -> Vec<String> {
     found
         .map(|(at, _)| {
             let (path, line) = (&file.path, at + 1);
-            format!("{path}:{line}: a rule about calls: it belongs to crates/api")
+            format!("{path}:{line}: a rule about calls: it belongs to crates/server/api")
         })
         .collect()
 }
@@ -206,16 +206,16 @@ mod tests {
     #[test]
     fn the_transport_must_not_decide_about_calls() {
         let text = "//! x\nlet error = ApiError::NoLeader;\n";
-        assert!(problem_of("crates/transport/src/a.rs", text).contains("a.rs:2"));
+        assert!(problem_of("crates/server/transport/src/a.rs", text).contains("a.rs:2"));
         let tests = "//! x\n#[cfg(test)]\nmod tests { ApiError::NoLeader }\n";
-        assert!(check(&[file("crates/transport/src/a.rs", tests)]).is_empty());
-        assert!(check(&[file("crates/api/src/a.rs", text)]).is_empty());
+        assert!(check(&[file("crates/server/transport/src/a.rs", tests)]).is_empty());
+        assert!(check(&[file("crates/server/api/src/a.rs", text)]).is_empty());
     }
 
     #[test]
     fn unsafe_code_must_be_named_in_the_style() {
         let text = concat!("//! x\n#![allow(unsafe", "_code)]\n");
-        let code = file("crates/runtime/src/sys.rs", text);
+        let code = file("crates/server/runtime/src/sys.rs", text);
         assert_eq!(check(std::slice::from_ref(&code)).len(), 1);
         assert!(check(&[file(STYLE, "but `tenet-runtime`"), code]).is_empty());
     }

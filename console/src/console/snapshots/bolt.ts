@@ -1,5 +1,5 @@
 // Reads a bbolt file piece by piece, without sending it anywhere. The layout is described in
-// crates/bolt/src/format.rs.
+// crates/core/bolt/src/format.rs.
 //
 // Invariant: any bytes end in a result or an error, since no page of a bucket is visited twice.
 
