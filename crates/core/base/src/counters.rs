@@ -143,6 +143,28 @@ impl Histogram {
     }
 }
 
+/// A histogram of durations.
+#[derive(Debug)]
+pub struct Timer(Histogram);
+
+impl Timer {
+    /// A timer whose buckets end at `bounds`, in seconds.
+    #[must_use]
+    pub fn new(bounds: &'static [f64]) -> Self {
+        Timer(Histogram::new(bounds))
+    }
+
+    /// Counts a duration.
+    pub fn record(&self, took: std::time::Duration) {
+        self.0.record(took.as_secs_f64());
+    }
+
+    /// The histogram, in seconds.
+    pub fn histogram(&self) -> &Histogram {
+        &self.0
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,15 +9,16 @@
 //!
 //! A start fails, without changing the directory, if a part is missing or damaged, or if the parts
 //! do not [belong together](crate::directory). A directory of etcd must be
-//! [taken over](crate::EtcdDirectory) first.
+//! taken over first.
 
 use crate::applier::{Applier, ApplierOptions};
 use crate::boot_error::BootError;
 use crate::compactor::Retention;
 use crate::consensus::{Consensus, limited_config};
 use crate::directory::{Layout, create_member_dir, create_store_dir, is_initialized, open_log_of};
-use crate::etcd_directory::{has_database, is_etcds, leave_note, set_database_aside};
+use crate::etcd_database::{has_database, is_etcds, leave_note, set_database_aside};
 use crate::force_new_cluster::{force_once, remember_flag};
+use crate::founding::{FOUNDING_TERM, Founder, founding_entries, founding_identity};
 use crate::frontend::{Frontend, Limits};
 use crate::identity::{Identity, RequestIds};
 use crate::keeper::Keeper;
@@ -26,33 +27,20 @@ use crate::log_writer::LogWriter;
 use crate::own_proposals::OwnProposals;
 use crate::progress::Progress;
 use crate::snapshot::Receiver;
-use crate::space::{Ballast, Space, first_segment};
+use crate::space::first_segment;
 use crate::tokens::Tokens;
 use crate::waiter::Waiter;
 use crate::watch::{WatchHub, WatchOptions};
 use bytes::Bytes;
 use std::sync::Arc;
-use tenet_base::disk::{DiskOp, DiskView, FilePath};
-use tenet_base::{Index, MemberId, Term, limits};
+use tenet_base::disk::{DiskOp, DiskView};
+use tenet_base::{Index, MemberId, limits};
 use tenet_proto::membershippb::Attributes;
-use tenet_proto::prost::Message as _;
-use tenet_proto::raftpb::{ConfChange, ConfChangeType, ConfState, Entry, EntryType, HardState};
+use tenet_proto::raftpb::{Entry, HardState};
 use tenet_raft::{Config, MemoryLog, Raft};
-use tenet_state::{Member, State, bootstrap_member_id, cluster_id};
-use tenet_store::{Manifest, Store};
+use tenet_state::{Member, State, bootstrap_member_id};
+use tenet_store::Manifest;
 use tenet_wal::Position;
-
-/// The term of the configuration changes that found a cluster. It has no leader.
-pub(crate) const FOUNDING_TERM: Term = Term(1);
-
-/// A member of the initial cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Founder {
-    /// Its name.
-    pub name: String,
-    /// Its peer URLs, sorted.
-    pub peer_urls: Vec<String>,
-}
 
 /// The options of a member.
 #[derive(Clone, Debug)]
@@ -105,6 +93,21 @@ pub struct Options {
     pub unix_ms: u64,
     /// Seed of the random election timeouts.
     pub seed: u64,
+}
+
+impl Options {
+    /// The settings of the state machine.
+    #[must_use]
+    pub fn state_config(&self, member: MemberId) -> tenet_state::Config {
+        // As in etcd: one and a half election timeouts in whole ticks, rounded up to seconds.
+        let ticks = u64::from(self.election_ticks) * 3 / 2;
+        tenet_state::Config {
+            member,
+            min_lease_ttl_s: (ticks * self.tick_ms).div_ceil(1_000) as i64,
+            quota_bytes: self.limits.quota_bytes,
+            learners_max: self.learners_max,
+        }
+    }
 }
 
 /// A member that is ready to run.
@@ -190,76 +193,11 @@ fn create<W: Waiter>(
         entries,
         wal: wal.with_options(options.wal),
     };
-    let config = state_config(options, identity.member);
-    let state = State::over(config, new_store(layout, identity));
+    let config = options.state_config(identity.member);
+    let state = State::over(config, layout.empty_store(identity));
     let mut booted = assemble(state, log, identity, options)?;
     booted.prepare = prepare;
     Ok(booted)
-}
-
-/// The ids of the founding member with this name, and of the cluster.
-pub(crate) fn founding_identity(
-    founders: &[Founder],
-    name: &str,
-    token: &str,
-) -> Result<Identity, BootError> {
-    let id_of = |founder: &Founder| bootstrap_member_id(&founder.peer_urls, token);
-    let local = founders
-        .iter()
-        .find(|founder| founder.name == name)
-        .ok_or_else(|| BootError::NotInCluster(name.to_owned()))?;
-    let ids: Vec<MemberId> = founders.iter().map(id_of).collect();
-    Ok(Identity {
-        cluster: cluster_id(&ids),
-        member: id_of(local),
-    })
-}
-
-/// The configuration of a new cluster.
-pub(crate) fn founding_conf_state(ids: impl Iterator<Item = MemberId>) -> ConfState {
-    let mut voters: Vec<u64> = ids.map(MemberId::get).collect();
-    voters.sort_unstable();
-    ConfState {
-        voters,
-        ..ConfState::default()
-    }
-}
-
-/// The first entries of a cluster's log: a configuration change for each founding member, in term 1
-/// and committed from the start. Every founding member writes the same.
-pub(crate) fn founding_entries(
-    founders: &[Founder],
-    id_of: impl Fn(&Founder) -> MemberId,
-) -> (HardState, Vec<Entry>) {
-    let mut members: Vec<(MemberId, Bytes)> = founders
-        .iter()
-        .map(|f| (id_of(f), founding_context(id_of(f), f)))
-        .collect();
-    members.sort();
-    let entries: Vec<Entry> = members
-        .into_iter()
-        .zip(1..)
-        .map(|((id, context), index)| {
-            let change = ConfChange {
-                change_type: ConfChangeType::AddNode.into(),
-                node_id: id.get(),
-                context,
-                ..ConfChange::default()
-            };
-            Entry {
-                entry_type: EntryType::ConfChange.into(),
-                term: FOUNDING_TERM.get(),
-                index,
-                data: change.encode_to_vec().into(),
-            }
-        })
-        .collect();
-    let hard_state = HardState {
-        term: FOUNDING_TERM.get(),
-        vote: 0,
-        commit: entries.len() as u64,
-    };
-    (hard_state, entries)
 }
 
 /// Restarts a member that has run before.
@@ -273,10 +211,10 @@ fn restart<W: Waiter>(
     let mut opened = open_log_of(view, layout, manifest, options.wal)?;
     let side_bytes = manifest.map_or(0, Manifest::side_bytes);
     let identity = Identity::from(opened.metadata);
-    let config = state_config(options, identity.member);
+    let config = options.state_config(identity.member);
     let state = match found.store {
         Some(store) => State::recover(config, view, store)?,
-        None => State::over(config, new_store(layout, identity)),
+        None => State::over(config, layout.empty_store(identity)),
     };
     let (index, term) = state.applied();
     if opened.start.index < index {
@@ -326,33 +264,9 @@ fn restart<W: Waiter>(
         view.len(&layout.log_ballast)?.unwrap_or(0),
     ];
     let progress = Arc::clone(booted.frontend.progress());
-    booted.keeper = new_keeper(layout, progress, ballasts, side_bytes);
+    booted.keeper = Keeper::new(layout, progress, ballasts, side_bytes);
     booted.report = opened.report;
     Ok(booted)
-}
-
-/// Creates the keeper. `ballasts` are the lengths of the ballast files of the store and of the WAL,
-/// `side_bytes` is the length of the files that a flush writes beside the segments.
-pub(crate) fn new_keeper(
-    layout: &Layout,
-    progress: Arc<Progress>,
-    ballasts: [u64; 2],
-    side_bytes: u64,
-) -> Keeper {
-    let ballast = |path: &FilePath, bytes| Ballast {
-        path: path.clone(),
-        bytes,
-    };
-    let space = Space::new(
-        ballast(&layout.ballast, ballasts[0]),
-        ballast(&layout.log_ballast, ballasts[1]),
-        side_bytes,
-    );
-    Keeper::new(space, progress, layout.store.clone(), layout.wal.clone())
-}
-
-pub(crate) fn new_store(layout: &Layout, identity: Identity) -> Store {
-    Store::new(layout.store.clone(), identity.cluster, identity.member)
 }
 
 /// The log after the applied index of the state.
@@ -454,25 +368,14 @@ fn assemble<W: Waiter>(
             Arc::clone(&tokens),
             applier_options,
         ),
-        keeper: new_keeper(&Layout::new(), Arc::clone(&progress), [0, 0], 0),
+        keeper: Keeper::new(&Layout::new(), Arc::clone(&progress), [0, 0], 0),
         frontend: Frontend::new(identity, options.limits, progress, views, ids, recovered),
         watches,
-        receiver: Receiver::new(state_config(options, identity.member), identity),
+        receiver: Receiver::new(options.state_config(identity.member), identity),
         lessor,
         tokens,
         report: Vec::new(),
     })
-}
-
-/// The context of the configuration change that adds a founding member, as in etcd.
-fn founding_context(id: MemberId, founder: &Founder) -> Bytes {
-    let member = Member {
-        id,
-        peer_urls: founder.peer_urls.clone(),
-        name: founder.name.clone(),
-        ..Member::default()
-    };
-    member.to_json().into()
 }
 
 fn lease_options(options: &Options) -> LeaseOptions {
@@ -508,16 +411,5 @@ fn raft_config(options: &Options, member: MemberId, applied: Index) -> Config {
         applied,
         seed: options.seed,
         ..limited_config(member)
-    }
-}
-
-pub(crate) fn state_config(options: &Options, member: MemberId) -> tenet_state::Config {
-    // As in etcd: one and a half election timeouts in whole ticks, rounded up to seconds.
-    let ticks = u64::from(options.election_ticks) * 3 / 2;
-    tenet_state::Config {
-        member,
-        min_lease_ttl_s: (ticks * options.tick_ms).div_ceil(1_000) as i64,
-        quota_bytes: options.limits.quota_bytes,
-        learners_max: options.learners_max,
     }
 }

@@ -14,10 +14,10 @@
 //!   proves that there was a log, which may hold writes that the store does not have yet.
 //! - A start serves the newest state of which any part knows, or fails and changes nothing.
 
-use crate::boot::FOUNDING_TERM;
 use crate::boot_error::BootError;
-use crate::etcd_directory::{has_database, is_source_of, leave_note};
+use crate::etcd_database::{has_database, is_source_of, leave_note};
 use crate::force_new_cluster::is_change;
+use crate::founding::FOUNDING_TERM;
 use crate::identity::Identity;
 use tenet_base::disk::{DiskOp, DiskView, FilePath};
 use tenet_base::{Index, Term};
@@ -26,20 +26,30 @@ use tenet_wal::WalError;
 
 /// The directories of a member, relative to the root of the disk.
 #[derive(Clone, Debug)]
-pub(crate) struct Layout {
-    pub(crate) member: FilePath,
-    pub(crate) wal: FilePath,
-    pub(crate) store: FilePath,
-    pub(crate) ballast: FilePath,
-    pub(crate) log_ballast: FilePath,
-    pub(crate) snap: FilePath,
+#[allow(missing_docs, reason = "the head of the module lists them")]
+pub struct Layout {
+    pub member: FilePath,
+    pub wal: FilePath,
+    pub store: FilePath,
+    pub ballast: FilePath,
+    pub log_ballast: FilePath,
+    pub snap: FilePath,
     /// The path of etcd's database.
-    pub(crate) note: FilePath,
-    pub(crate) forced: FilePath,
+    pub note: FilePath,
+    pub forced: FilePath,
 }
 
 impl Layout {
-    pub(crate) fn new() -> Self {
+    /// A store without files.
+    #[must_use]
+    pub fn empty_store(&self, identity: Identity) -> tenet_store::Store {
+        tenet_store::Store::new(self.store.clone(), identity.cluster, identity.member)
+    }
+
+    /// The paths below the data directory.
+    #[must_use]
+    #[expect(clippy::new_without_default, reason = "there is no other layout")]
+    pub fn new() -> Self {
         let member = FilePath::new("member");
         let snap = member.join("snap");
         Layout {
@@ -80,12 +90,12 @@ pub fn is_initialized(view: &dyn DiskView) -> Result<bool, BootError> {
 }
 
 /// Creates the directory of the member, without its log and store.
-pub(crate) fn create_member_dir(layout: &Layout) -> Vec<DiskOp> {
+pub fn create_member_dir(layout: &Layout) -> Vec<DiskOp> {
     create_dir(&layout.member)
 }
 
 /// Creates the directory of the store, and the note in the place of etcd's database.
-pub(crate) fn create_store_dir(layout: &Layout) -> Vec<DiskOp> {
+pub fn create_store_dir(layout: &Layout) -> Vec<DiskOp> {
     let mut ops = create_dir(&layout.store);
     ops.extend(leave_note(layout));
     ops
@@ -103,7 +113,7 @@ fn create_dir(path: &FilePath) -> Vec<DiskOp> {
 ///
 /// # Errors
 /// If the log is damaged, or log, store and etcd's database do not belong together.
-pub(crate) fn open_log_of(
+pub fn open_log_of(
     view: &dyn DiskView,
     layout: &Layout,
     manifest: Option<&Manifest>,
@@ -155,13 +165,13 @@ fn open_whole_log(
 }
 
 /// The index of the newest snapshot record.
-pub(crate) fn newest_position(positions: &[tenet_wal::Position]) -> Index {
+pub fn newest_position(positions: &[tenet_wal::Position]) -> Index {
     positions.last().map_or(Index::ZERO, |last| last.index)
 }
 
 /// Opens the log from `cut`. If the state there was received as a snapshot, or read from etcd's
 /// database, the log may end before that; then it is opened from its own newest snapshot record.
-pub(crate) fn open_log(
+pub fn open_log(
     view: &dyn DiskView,
     layout: &Layout,
     cut: (Index, Term),

@@ -9,8 +9,9 @@
 //! disk space, or with a record that cannot be read, is abandoned and leaves the store unchanged;
 //! the applier decides when to start the next. Any other failure of a write or sync is final.
 
+use crate::directory::Layout;
 use crate::progress::Progress;
-use crate::space::{Space, SpaceReport};
+use crate::space::{Ballast, Space, SpaceReport};
 use std::sync::Arc;
 use tenet_base::disk::{Completion, DiskError, DiskOp, FilePath, Storage, Token};
 use tenet_state::State;
@@ -158,17 +159,34 @@ pub struct Keeper {
 }
 
 impl Keeper {
+    /// A keeper that only writes the first store of a data directory.
+    #[must_use]
+    pub fn of_new_directory() -> Self {
+        Keeper::new(&Layout::new(), Arc::default(), [0, 0], 0)
+    }
+
+    /// `ballasts` are the lengths of the ballast files of the store and of the WAL, `side_bytes` is
+    /// the length of the files that a flush writes beside the segments.
     pub(crate) fn new(
-        space: Space,
+        layout: &Layout,
         progress: Arc<Progress>,
-        store_dir: FilePath,
-        log_dir: FilePath,
+        ballasts: [u64; 2],
+        side_bytes: u64,
     ) -> Self {
+        let ballast = |path: &FilePath, bytes| Ballast {
+            path: path.clone(),
+            bytes,
+        };
+        let space = Space::new(
+            ballast(&layout.ballast, ballasts[0]),
+            ballast(&layout.log_ballast, ballasts[1]),
+            side_bytes,
+        );
         Keeper {
             space,
             progress,
-            log_dir,
-            store_dir,
+            log_dir: layout.wal.clone(),
+            store_dir: layout.store.clone(),
             running: Vec::new(),
             next_token: 0,
             failed: false,

@@ -169,7 +169,7 @@ pub fn spare_bytes(store: DiskSpace) -> u64 {
 
 /// The size of the first segment of a new log. On a small file system the usual one would leave no
 /// room for the reserve, and the first write would be rejected.
-pub(crate) fn first_segment(
+pub fn first_segment(
     view: &dyn DiskView,
     layout: &Layout,
     usual: tenet_wal::Options,

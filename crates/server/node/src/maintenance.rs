@@ -1,15 +1,16 @@
 //! The Maintenance service on this member.
 
 use crate::LocalMember;
+use crate::{Node, SnapshotStream};
 use futures_util::TryFutureExt as _;
 use tenet_api::policy::Rights;
 use tenet_api::{Answer, Call, MaintenanceService, Messages, Status};
 use tenet_base::MemberId;
 use tenet_base::limits::SNAPSHOT_TURN_BYTES;
+use tenet_member::AuthInfo;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
 use tenet_proto::{ApiError, Code};
-use tenet_runtime::{AuthInfo, Node, SnapshotStream};
 
 impl MaintenanceService for LocalMember {
     /// Every user may list alarms; the root role is needed to change them.

@@ -3,6 +3,7 @@
 use crate::auth::Authenticator;
 use crate::kv::{has_long_range, timed};
 use crate::task::own_task;
+use crate::{LongMessage, LongRangeResponse, Node, OpenError, OpenedResponse, UnreadResponse};
 use crate::{Peers, metrics};
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
@@ -20,12 +21,10 @@ use tenet_api::{
 };
 use tenet_base::ids::MemberId;
 use tenet_browse::Timeline;
+use tenet_mvcc::DirectorySize;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
 use tenet_proto::{ApiError, Code, Parted, Versions};
-use tenet_runtime::{
-    DirectorySize, LongMessage, LongRangeResponse, Node, OpenError, OpenedResponse, UnreadResponse,
-};
 use tokio::sync::Semaphore;
 
 /// Lists of all leases, or of the keys of one, that are made at once. Further ones wait.
@@ -124,7 +123,7 @@ pub(crate) fn is_long(request: &pb::RangeRequest) -> bool {
 impl Backend for LocalMember {
     type LongRange = RemainingRange;
     type Chunks = Chunks;
-    type Watches = Watches;
+    type Watches = StreamWatches;
 
     fn open_range(
         &self,
@@ -140,8 +139,8 @@ impl Backend for LocalMember {
                 self.node.open_range(request, &who).await?
             };
             Ok(match opened {
-                tenet_runtime::OpenedRange::Whole(response) => RangeAnswer::Whole(response),
-                tenet_runtime::OpenedRange::Long(range) => RangeAnswer::Long((*range).into()),
+                crate::OpenedRange::Whole(response) => RangeAnswer::Whole(response),
+                crate::OpenedRange::Long(range) => RangeAnswer::Long((*range).into()),
             })
         }
     }
@@ -184,8 +183,8 @@ impl Backend for LocalMember {
         Ok(Chunks(self.node.range_stream(request, &who).await?))
     }
 
-    fn watch(&self, call: &Call) -> Watches {
-        Watches {
+    fn watch(&self, call: &Call) -> StreamWatches {
+        StreamWatches {
             watches: self.node.watch(),
             member: self.clone(),
             call: call.clone(),
@@ -334,7 +333,7 @@ impl<T: Send> Pieces for Remaining<T> {
 
 /// The responses of a `RangeStream` call.
 #[derive(Debug)]
-pub struct Chunks(tenet_runtime::RangeStream);
+pub struct Chunks(crate::RangeStream);
 
 impl RangeChunks for Chunks {
     type Range = RemainingRange;
@@ -347,14 +346,14 @@ impl RangeChunks for Chunks {
 
 /// The watches of one stream.
 #[derive(Debug)]
-pub struct Watches {
-    watches: tenet_runtime::Watches,
+pub struct StreamWatches {
+    watches: crate::reads::Watches,
     /// Finds the user of the call, anew for each watch.
     member: LocalMember,
     call: Call,
 }
 
-impl WatchStream for Watches {
+impl WatchStream for StreamWatches {
     fn takes_requests(&self) -> bool {
         self.watches.takes_requests()
     }
@@ -395,18 +394,18 @@ impl WatchStream for Watches {
     async fn pull_waiting(self, budget_bytes: usize) -> Result<(Self, Vec<Bytes>), ApiError> {
         let (watches, out, rest) = self.watches.pull_waiting(budget_bytes).await?;
         pulled(rest)?;
-        Ok((Watches { watches, ..self }, out))
+        Ok((StreamWatches { watches, ..self }, out))
     }
 }
 
-fn pulled(rest: tenet_runtime::Pulled) -> Result<Pulled, ApiError> {
+fn pulled(rest: tenet_member::Pulled) -> Result<Pulled, ApiError> {
     match rest {
-        tenet_runtime::Pulled::All => Ok(Pulled::All),
-        tenet_runtime::Pulled::Part => Ok(Pulled::Part),
-        tenet_runtime::Pulled::Cold => Ok(Pulled::Cold),
-        tenet_runtime::Pulled::Long => Ok(Pulled::Long),
-        tenet_runtime::Pulled::Anonymous => Err(ApiError::AuthEnabled),
-        tenet_runtime::Pulled::Unreadable(error) => {
+        tenet_member::Pulled::All => Ok(Pulled::All),
+        tenet_member::Pulled::Part => Ok(Pulled::Part),
+        tenet_member::Pulled::Cold => Ok(Pulled::Cold),
+        tenet_member::Pulled::Long => Ok(Pulled::Long),
+        tenet_member::Pulled::Anonymous => Err(ApiError::AuthEnabled),
+        tenet_member::Pulled::Unreadable(error) => {
             tracing::error!(%error, "failed to read the history for a watch");
             Err(ApiError::Corrupt)
         }

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenet_api::policy::Leader;
 use tenet_api::{Call, Front, Method, Options, Origin, Status, Unary, VisitUnary, visit_unary};
+use tenet_member::Founder;
+use tenet_node::Node;
 use tenet_node::{AuthOptions, Authenticator, LocalMember};
 use tenet_proto::Code;
-use tenet_runtime::{Founder, Node};
 use tokio::time::timeout;
 
 /// Starts the first member of a new cluster. Its other members are never started.
@@ -18,15 +19,15 @@ fn start(dir: &Path, founders: u16) -> Node {
         name: format!("m{n}"),
         peer_urls: vec![format!("http://localhost:{n}")],
     };
-    let options = tenet_runtime::Options {
+    let options = tenet_node::Options {
         name: "m1".to_owned(),
         initial_cluster: (1..=founders).map(founder).collect(),
         heartbeat_ms: 10,
         election_ms: 100,
         unsafe_no_fsync: true,
-        ..tenet_runtime::Options::alone(dir.join("data"))
+        ..tenet_node::Options::alone(dir.join("data"))
     };
-    tenet_runtime::start(&options).expect("a new member starts")
+    tenet_node::start(&options).expect("a new member starts")
 }
 
 /// Calls a method with an empty request.

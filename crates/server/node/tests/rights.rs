@@ -77,7 +77,7 @@ const ALL: [Asked; 16] = [
 /// A member with authentication enabled, and the user `ann` with the role `role`.
 struct Server {
     front: Front<LocalMember>,
-    node: tenet_runtime::Node,
+    node: tenet_node::Node,
 }
 
 /// Everything that a client has received, in the encoding of the wire or as the text of an error.
@@ -101,11 +101,11 @@ impl Seen {
 
 impl Server {
     async fn start(dir: &std::path::Path) -> Server {
-        let options = tenet_runtime::Options {
+        let options = tenet_node::Options {
             unsafe_no_fsync: true,
-            ..tenet_runtime::Options::alone(dir.join("data"))
+            ..tenet_node::Options::alone(dir.join("data"))
         };
-        let node = tenet_runtime::start(&options).expect("a new member starts");
+        let node = tenet_node::start(&options).expect("a new member starts");
         node.ready().await;
         let options = AuthOptions {
             by_certificate: true,

@@ -24,7 +24,7 @@ pub(crate) fn lower_priority() {
 ///
 /// # Errors
 /// If no thread can be started.
-pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), ApiError> {
+pub fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), ApiError> {
     let runtime = Handle::current();
     let thread = std::thread::Builder::new().name(name.to_owned());
     let spawned = thread.spawn(move || {

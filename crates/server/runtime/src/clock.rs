@@ -5,12 +5,12 @@ use tenet_base::Clock;
 
 /// The monotonic and the wall clock of this machine.
 #[derive(Debug)]
-pub(crate) struct SystemClock {
+pub struct SystemClock {
     start: Instant,
 }
 
-impl SystemClock {
-    pub(crate) fn new() -> Self {
+impl Default for SystemClock {
+    fn default() -> Self {
         SystemClock {
             start: Instant::now(),
         }

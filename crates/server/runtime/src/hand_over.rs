@@ -16,7 +16,7 @@ pub(crate) fn hand_over(permits: &'static Semaphore, work: impl FnOnce() + Send 
 }
 
 /// The same for work that would keep a worker from its connections. It goes to a blocking thread.
-pub(crate) fn hand_over_long(work: impl FnOnce() + Send + 'static) {
+pub fn hand_over_long(work: impl FnOnce() + Send + 'static) {
     static PERMITS: Semaphore = Semaphore::const_new(LONG_WORK_HANDED_OVER_MAX);
     hand_over_blocking(&PERMITS, work);
 }

@@ -1,68 +1,22 @@
 //! The counters and histograms of a running member.
 
-use crate::disk::LogPressure;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
-use tenet_base::counters::{Counter, Gauge, Histogram, doubling};
+use tenet_base::counters::{Counter, Gauge, Histogram, Timer, doubling};
+use tenet_disk::DiskMetrics;
 use tenet_member::{AppliedOperations, OPERATIONS_COUNT};
 use tenet_proto::etcdserverpb::TxnResponse;
 use thread_local::ThreadLocal;
 
 // The bounds of the histograms, as in etcd.
-static DISK_SECONDS: [f64; 14] = doubling(0.001);
 static WORK_SECONDS: [f64; 20] = doubling(0.0001);
 static DEFRAGMENT_SECONDS: [f64; 13] = doubling(0.1);
 static SNAPSHOT_SECONDS: [f64; 17] = doubling(0.01);
 static HASH_SECONDS: [f64; 15] = doubling(0.01);
 static COMPACTION_MS: [f64; 14] = doubling(100.0);
 static PAUSE_MS: [f64; 13] = doubling(1.0);
-
-/// The metrics of the disk.
-#[derive(Debug)]
-pub struct DiskMetrics {
-    /// Duration of each sync of the WAL.
-    pub wal_sync: Timer,
-    /// Duration of each write to the WAL.
-    pub wal_write: Timer,
-    /// Bytes written to the WAL.
-    pub wal_bytes: Counter,
-    /// Duration of the sync that commits a flush of the store, after its data was synced.
-    pub commit: Timer,
-    pub(crate) pressure: LogPressure,
-}
-
-impl Default for DiskMetrics {
-    fn default() -> Self {
-        DiskMetrics {
-            wal_sync: Timer::new(&DISK_SECONDS),
-            wal_write: Timer::new(&DISK_SECONDS),
-            wal_bytes: Counter::new(),
-            commit: Timer::new(&DISK_SECONDS),
-            pressure: LogPressure::default(),
-        }
-    }
-}
-
-/// A histogram of durations.
-#[derive(Debug)]
-pub struct Timer(Histogram);
-
-impl Timer {
-    fn new(bounds: &'static [f64]) -> Self {
-        Timer(Histogram::new(bounds))
-    }
-
-    pub(crate) fn record(&self, took: Duration) {
-        self.0.record(took.as_secs_f64());
-    }
-
-    /// The histogram, in seconds.
-    pub fn histogram(&self) -> &Histogram {
-        &self.0
-    }
-}
 
 /// Histograms of durations: of what failed, and of what succeeded.
 #[derive(Debug)]
@@ -188,26 +142,26 @@ impl Metrics {
             sum.ranges.add(part.ranges.get());
             sum.txns.add(part.txns.get());
             for (sum, part) in sum.durations.0.iter().zip(&part.durations.0) {
-                sum.0.add(&part.0);
+                sum.histogram().add(part.histogram());
             }
         }
         sum
     }
 
     /// Records a read that has begun at `begin`.
-    pub(crate) fn read(&self, succeeded: bool, begin: Instant) {
+    pub fn read(&self, succeeded: bool, begin: Instant) {
         let own = self.reads.get_or_default();
         own.ranges.add(1);
         own.durations.record(succeeded, begin.elapsed());
     }
 
     /// Counts a read in chunks, whose duration depends on its client.
-    pub(crate) fn read_stream(&self) {
+    pub fn read_stream(&self) {
         self.reads.get_or_default().ranges.add(1);
     }
 
     /// Records a transaction that only reads.
-    pub(crate) fn read_txn(&self, result: Option<&TxnResponse>, begin: Instant) {
+    pub fn read_txn(&self, result: Option<&TxnResponse>, begin: Instant) {
         let ranges = result.map_or(1, |done| done.responses.len());
         let own = self.reads.get_or_default();
         own.ranges.add(ranges as u64);
@@ -222,7 +176,7 @@ impl Metrics {
         }
         let each_s = took.as_secs_f64() / f64::from(operations.total());
         for (operation, succeeded, count) in operations.iter() {
-            let Timer(histogram) = &self.apply[operation].0[usize::from(succeeded)];
+            let histogram = self.apply[operation].0[usize::from(succeeded)].histogram();
             histogram.record_many(each_s, count.into());
         }
     }

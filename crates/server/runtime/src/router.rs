@@ -3,7 +3,7 @@
 //! It knows only that it was woken. The hub keeps what is to be routed.
 
 use crate::mailbox::Mailbox;
-use crate::threads::{Mail, unpack};
+use crate::mailboxes::{Mail, unpack};
 use std::sync::Arc;
 use std::task::Wake;
 use tenet_base::limits;

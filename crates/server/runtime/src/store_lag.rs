@@ -29,7 +29,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How far the store is behind, shared by the log writer, the keeper and the calls that write.
 #[derive(Debug, Default)]
-pub(crate) struct StoreLag {
+pub struct StoreLag {
     account: Mutex<Account>,
     changed: Condvar,
     rest_ended: Condvar,
@@ -85,12 +85,13 @@ impl Account {
 
 impl StoreLag {
     #[inline]
-    pub(crate) fn holds_clients(&self) -> bool {
+    /// x
+    pub fn holds_clients(&self) -> bool {
         self.holds_clients.load(Ordering::SeqCst)
     }
 
     /// Waits until a request of so many bytes may be proposed.
-    pub(crate) async fn admit_request(&self, bytes: u64) {
+    pub async fn admit_request(&self, bytes: u64) {
         let released = self.released.notified();
         if self.holds_clients() {
             let most_ms = (bytes / STORE_LAG_WAIT_BYTES_PER_MS).min(STORE_LAG_WAIT_MS_MAX);

@@ -3,12 +3,12 @@
 //! It checks the free disk space at least every second, also between two steps of a job.
 
 use crate::background::lower_priority;
-use crate::disk::RealDisk;
 use crate::fatal;
+use crate::mailboxes::{Mail, Mailboxes, StoreInput, unpack};
 use crate::metrics::Metrics;
-use crate::threads::{Mail, Mailboxes, StoreInput, unpack};
 use std::time::{Duration, Instant};
 use tenet_base::limits::SPACE_LOOK_MS;
+use tenet_disk::RealDisk;
 use tenet_member::{
     Abandoned, ApplyInput, Input, JobResult, Keeper, KeeperError, LogInput, Progress, SpaceReport,
     StoreJob,

@@ -6,167 +6,28 @@
 //! [`crate::store_thread`].
 
 use crate::clock::SystemClock;
-use crate::disk::RealDisk;
 use crate::fatal;
 use crate::hand_over::hand_over;
 use crate::held_commits::HeldCommits;
-use crate::late_wake::LateWake;
-use crate::mailbox::Mailbox;
+use crate::mailboxes::{Mail, Mailboxes, StoreInput, unpack};
 use crate::metrics::Metrics;
-use crate::peers::{self, Connected, PeerTransport};
-use crate::router::RouterMailbox;
 use crate::steps;
-use crate::store_lag::StoreLag;
 use crate::waiter::TaskWaiter;
-use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use tenet_base::{Clock as _, MemberId, Revision, limits};
+use tenet_base::{Clock as _, MemberId, limits};
+use tenet_disk::RealDisk;
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, Consensus, Input, Lessor, LogInput, LogOutputs, LogWriter,
-    Notice, Outputs, StoreJob, Waiter,
+    Notice, Outputs, Waiter,
 };
 use tenet_proto::ApiError;
-use tenet_proto::raftpb::{Entry, Message};
+use tenet_proto::raftpb::Entry;
 use tenet_raft::Role;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, watch};
-
-/// A message to an actor, or the request to stop.
-pub(crate) enum Mail<T> {
-    Message(T),
-    Stop,
-}
-
-/// The messages to the keeper's thread.
-pub(crate) enum StoreInput {
-    Job(Box<StoreJob>),
-    /// The log writer has run out of disk space.
-    NoSpace,
-}
-
-/// The mailboxes of a member, and what its threads share beside them.
-pub(crate) struct Mailboxes {
-    pub(crate) consensus: Arc<Mailbox<Input<TaskWaiter>>>,
-    late_wake: Arc<LateWake<Input<TaskWaiter>>>,
-    pub(crate) log: Mailbox<Mail<LogInput>>,
-    pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
-    pub(crate) store: Mailbox<Mail<StoreInput>>,
-    pub(crate) router: Arc<RouterMailbox>,
-    pub(crate) store_lag: StoreLag,
-    /// The log writer is busy, and its completion will wake the consensus thread.
-    syncing: AtomicBool,
-    outlet: Connected,
-    /// Bytes of peers' messages that wait for the consensus thread.
-    peer_bytes: AtomicUsize,
-    /// When the current leader became known.
-    led_since: Mutex<Option<Instant>>,
-    stopping: AtomicBool,
-    /// The runtime in which the member was started.
-    workers: Option<Handle>,
-    /// The revision of the last automatic compaction that was due.
-    pub(crate) due_compaction: watch::Sender<Revision>,
-}
-
-impl Mailboxes {
-    pub(crate) fn new() -> Self {
-        let consensus = Arc::new(Mailbox::new());
-        Mailboxes {
-            late_wake: LateWake::new(&consensus),
-            consensus,
-            log: Mailbox::new(),
-            applier: Mailbox::new(),
-            store: Mailbox::new(),
-            router: RouterMailbox::new(),
-            store_lag: StoreLag::default(),
-            syncing: AtomicBool::new(false),
-            outlet: Connected::new(),
-            peer_bytes: AtomicUsize::new(0),
-            led_since: Mutex::new(None),
-            stopping: AtomicBool::new(false),
-            workers: Handle::try_current().ok(),
-            due_compaction: watch::Sender::default(),
-        }
-    }
-
-    /// Sends a request to the consensus thread. A write does not wake it while the log is syncing.
-    pub(crate) fn request(&self, input: Input<TaskWaiter>) {
-        let needs_log = !matches!(input, Input::Read(_) | Input::ReadLeases { .. });
-        let will_wake =
-            || (needs_log && self.syncing.load(Ordering::SeqCst)) || self.late_wake.plan();
-        self.consensus.push_quietly(input, will_wake);
-    }
-
-    /// Sets the outlet for messages to peers. Returns false if there is one already.
-    pub(crate) fn connect(&self, outlet: Arc<dyn PeerTransport>) -> bool {
-        self.outlet.set(outlet).is_ok()
-    }
-
-    /// Calls `with` with the outlet, if there is one.
-    pub(crate) fn outlet<T>(&self, with: impl FnOnce(&dyn PeerTransport) -> T) -> Option<T> {
-        self.outlet.get().map(|outlet| with(&**outlet))
-    }
-
-    /// Queues a message of a peer and wakes the consensus thread, even while the log is syncing.
-    /// Returns false if the message was dropped because too many bytes are queued.
-    pub(crate) fn receive(&self, message: Message) -> bool {
-        let weight = peers::weight(&message);
-        if self.peer_bytes.fetch_add(weight, Ordering::Relaxed) > limits::PEER_WAITING_BYTES_MAX {
-            self.peer_bytes.fetch_sub(weight, Ordering::Relaxed);
-            return false;
-        }
-        let input = Input::Peer(Box::new(message));
-        self.consensus.push_quietly(input, || self.late_wake.plan());
-        true
-    }
-
-    /// Releases the bytes of peers' messages that the consensus thread has received.
-    fn received(&self, inputs: &[Input<TaskWaiter>]) {
-        let peer = inputs.iter().filter_map(|input| match input {
-            Input::Peer(message) => Some(peers::weight(message)),
-            _ => None,
-        });
-        let bytes: usize = peer.sum();
-        if bytes > 0 {
-            self.peer_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        }
-    }
-
-    /// How long the current leader has been known.
-    pub(crate) fn led_for(&self) -> Option<Duration> {
-        self.led_since.lock().map(|since| since.elapsed())
-    }
-
-    pub(crate) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::SeqCst)
-    }
-
-    /// Ends all threads, consensus first.
-    pub(crate) fn stop(&self) {
-        self.stopping.store(true, Ordering::SeqCst);
-        self.consensus.push(Input::Stop);
-    }
-
-    /// Stops the log writer and the applier. The applier stops the router, and the keeper after a last flush.
-    fn stop_others(&self) {
-        self.log.push(Mail::Stop);
-        self.applier.push(Mail::Stop);
-    }
-}
-
-/// Moves the messages of `mail` to `into`. Returns whether the thread has to stop.
-pub(crate) fn unpack<T>(mail: &mut Vec<Mail<T>>, into: &mut Vec<T>) -> bool {
-    let mut stop = false;
-    for item in mail.drain(..) {
-        match item {
-            Mail::Message(message) => into.push(message),
-            Mail::Stop => stop = true,
-        }
-    }
-    stop
-}
+use tokio::sync::Semaphore;
 
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,14 +1,13 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
 use crate::hand_over::{hand_over, hand_over_long};
-use crate::reads::{self, ColdReads};
 use crate::steps::{self, Steps};
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
 use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
-use tenet_state::{ExportJob, LeaseKeys, Response};
+use tenet_state::{ExportJob, LeaseKeys};
 use tokio::sync::{Semaphore, oneshot};
 
 /// From this number of entries on, a task completes their waiters. For fewer it would cost more than
@@ -22,17 +21,18 @@ type Answer = (Result<Outcome, ApiError>, Unread, Option<Steps>);
 
 /// The waiter of a task.
 #[derive(Debug)]
-pub(crate) struct TaskWaiter {
+pub struct TaskWaiter {
     sender: oneshot::Sender<Answer>,
     /// When the consensus thread took it, if it waits for a write.
     proposed: Option<Instant>,
 }
 
 /// The other end of a [`TaskWaiter`].
-pub(crate) struct Answered(oneshot::Receiver<Answer>);
+pub struct Answered(oneshot::Receiver<Answer>);
 
 impl TaskWaiter {
-    pub(crate) fn new() -> (Self, Answered) {
+    /// A waiter, and the end that its task awaits.
+    pub fn new() -> (Self, Answered) {
         let (sender, receiver) = oneshot::channel();
         let waiter = TaskWaiter {
             sender,
@@ -60,30 +60,17 @@ impl TaskWaiter {
 impl Answered {
     /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
     /// It must not be that of a write with key-values in its response.
-    pub(crate) async fn result(self) -> Result<Outcome, ApiError> {
+    pub async fn result(self) -> Result<Outcome, ApiError> {
         let (result, _, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
         steps::note(steps);
         result
     }
 
-    /// The same for any write. A long response keeps its placeholders, and comes with their view.
-    pub(crate) async fn open(
-        self,
-        cold_reads: &ColdReads,
-    ) -> Result<(Outcome, reads::Unread), ApiError> {
+    /// The same for any write, with the values for the placeholders in its response.
+    pub async fn with_unread(self) -> Result<(Outcome, Unread), ApiError> {
         let (result, unread, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
         steps::note(steps);
-        let read = match (result?, unread) {
-            (Outcome::Applied(mut response), Some(unread)) => {
-                if !matches!(response, Response::Put(_)) && response.is_long(unread.view()) {
-                    return Ok((Outcome::Applied(response), Some(Arc::clone(unread.view()))));
-                }
-                let read = move |response: &mut Response, mode| unread.read_into(response, mode);
-                Box::pin(cold_reads.read_for(response, read))
-            }
-            (outcome, _) => return Ok((outcome, None)),
-        };
-        Ok((Outcome::Applied(read.await?), None))
+        Ok((result?, unread))
     }
 }
 

@@ -39,7 +39,7 @@ fn notify_ready() -> io::Result<()> {
 
 /// Prepares the process for many connections, and starts its threads.
 pub(crate) fn runtime() -> Result<Runtime, String> {
-    tenet_runtime::raise_descriptor_limit();
+    tenet_disk::raise_descriptor_limit();
     grow_descriptor_table();
     tenet_heap::start_purger().map_err(|error| no_threads(&error))?;
     start(&mut Builder::new_multi_thread())

@@ -9,10 +9,11 @@ use tenet_base::MemberId;
 use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::members::{self, Members};
+use tenet_datadir::NewCluster;
 use tenet_member::Founder;
 use tenet_node::PeerTls;
+use tenet_node::{Node, Options};
 use tenet_peer::Client;
-use tenet_runtime::{NewCluster, Node, Options};
 use tenet_state::bootstrap_member_id;
 
 /// The ids of members with their peer URLs.
@@ -51,7 +52,7 @@ pub(crate) async fn start(config: &ServerConfig, tls: &PeerTls) -> Result<Starte
         log::write(&entry.with("wal-dir", wal_dir(config).display().to_string()));
     }
     log::write(&config.start_entry(initialized));
-    let opened = tenet_runtime::open(&options).map_err(|error| failed(error.to_string()))?;
+    let opened = tenet_node::open(&options).map_err(|error| failed(error.to_string()))?;
     let (cluster, client) = (opened.identity().cluster, client(2 * patience));
     let checked = tenet_node::check_forced_out(cluster, opened.forced_out(), &client).await;
     checked.map_err(failed)?;
@@ -137,7 +138,7 @@ fn with_ids(founders: &[Founder], token: &str) -> PeerUrls {
 /// # Errors
 /// The log entries of a failed start, if the directory has data but no log.
 pub(crate) fn is_initialized(config: &ServerConfig) -> Result<bool, Vec<Entry>> {
-    tenet_runtime::is_initialized(&config.data_dir, config.wal_dir.as_deref())
+    tenet_datadir::is_initialized(&config.data_dir, config.wal_dir.as_deref())
         .map_err(|error| config.start_failure(&error.to_string()))
 }
 

@@ -19,7 +19,7 @@ pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) struct ServedPages {
     #[cfg(feature = "web")]
     pub(crate) web: Option<Web>,
-    pub(crate) node: tenet_runtime::Node,
+    pub(crate) node: tenet_node::Node,
     /// Whether profiles of this process are served.
     pub(crate) profiles: bool,
 }

@@ -15,10 +15,10 @@ use tenet_api::metrics::Collectors;
 use tenet_api::{Audit, Front, Options, Tracer};
 use tenet_base::limits;
 use tenet_cli::log::{Entry, Level};
+use tenet_node::Node;
 use tenet_node::{
     AuthOptions, Authenticator, LocalMember, PeerSettings, PeerTls, Peers, compact_when_due,
 };
-use tenet_runtime::Node;
 use tenet_tls::ServerTls;
 use tenet_transport::{
     GrpcOptions, ServeOptions, Serving, connections_beside_store, connections_max,

@@ -8,7 +8,7 @@ use http_body_util::Full;
 use rustix::process::{Resource, getrlimit};
 use serde_json::json;
 use tenet_base::MemberId;
-use tenet_runtime::Node;
+use tenet_node::Node;
 
 pub(crate) const PATH: &str = "/debug/vars";
 

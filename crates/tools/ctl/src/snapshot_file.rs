@@ -49,7 +49,7 @@ impl SnapshotFile {
         let opened = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
         let (len_bytes, file) = opened.map_err(|error| go_error("open", path, &error))?;
         let mut head = [0; SECTOR_BYTES as usize];
-        if file.read_at(&mut head, 0).is_ok() && tenet_runtime::is_note(&head) {
+        if file.read_at(&mut head, 0).is_ok() && tenet_member::is_note(&head) {
             return Err(format!(
                 "{path} is the note that Tenet keeps at member/snap/db, and holds no data: that is in \
                  member/store and member/wal. Take a snapshot of a running member with \"etcdctl \

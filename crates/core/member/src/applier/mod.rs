@@ -17,7 +17,7 @@ mod reads;
 
 use crate::apply_messages::{ApplyInput, ApplyOutputs, StopReason};
 use crate::awaited::AwaitedProposals;
-use crate::boot::FOUNDING_TERM;
+use crate::founding::FOUNDING_TERM;
 use crate::installation::Installation;
 use crate::lease::Lessor;
 use crate::messages::{Committed, Input};

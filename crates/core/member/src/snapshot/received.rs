@@ -5,7 +5,7 @@
 //! support. This module must not know where the bytes are stored.
 
 use super::entries::EntryReader;
-use crate::boot::new_store;
+
 use crate::directory::Layout;
 use crate::identity::Identity;
 use bytes::Bytes;
@@ -184,7 +184,7 @@ impl Receiver {
     }
 
     fn import(&self, scratch: Box<dyn Scratch>) -> Import {
-        let store = new_store(&Layout::new(), self.identity);
+        let store = Layout::new().empty_store(self.identity);
         Import::of_leader(self.config.clone(), store).with_scratch(scratch)
     }
 }

@@ -7,10 +7,14 @@ mod attempts;
 mod jwt;
 mod login;
 mod passwords;
+mod rights;
 mod service;
 mod tokens;
 
+pub(crate) use rights::Denials;
+
 use crate::LocalMember;
+use crate::Node;
 use attempts::Attempts;
 use passwords::Passwords;
 use std::borrow::Cow;
@@ -19,7 +23,6 @@ use tenet_api::policy::Rights;
 use tenet_api::{Call, Credentials, Status, Token};
 use tenet_member::{AuthInfo, IssuedToken};
 use tenet_proto::ApiError;
-use tenet_runtime::Node;
 use tokens::TokenKind;
 
 /// The settings of authentication, from flags.

@@ -1,11 +1,11 @@
 //! Writes the metrics of the member, with the names of etcd.
 
 use super::durations;
+use crate::Node;
 use bytes::Bytes;
 use tenet_api::metrics::Page;
 use tenet_base::ids::{MemberId, Revision};
 use tenet_proto::etcdserverpb as pb;
-use tenet_runtime::Node;
 
 /// Writes the metrics of the member.
 pub(crate) fn collect(node: &Node, page: &mut Page) {

@@ -4,6 +4,7 @@
 //! The rules that decide which member is corrupt are in [`tenet_member::corruption`].
 
 use super::{Peers, parse};
+use crate::Node;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::{MemberId, Revision};
@@ -13,7 +14,6 @@ use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     AlarmRequest, AlarmType, HashKvRequest, MemberListRequest, alarm_request::AlarmAction,
 };
-use tenet_runtime::Node;
 
 /// Hashes the keys of this member up to a revision, as asked by a peer; 0 means the newest.
 pub(super) async fn hash_at(node: &Node, revision: Revision) -> Result<HashKv, ApiError> {

@@ -1,6 +1,7 @@
 //! Handles messages and requests from peers.
 
 use super::{Peers, corruption, own_report, snapshots};
+use crate::InstallSnapshotError;
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_api::Token;
@@ -17,7 +18,6 @@ use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
 use tenet_proto::tenetpb::{Matched, SelfReport};
 use tenet_proto::{ApiError, Versions};
-use tenet_runtime::InstallSnapshotError;
 use tenet_state::Member;
 use tokio::sync::mpsc;
 

@@ -9,9 +9,9 @@ use tenet_cli::go::Url;
 use tenet_cli::log::Entry;
 use tenet_cli::resolved::{Resolver, is_same_text};
 use tenet_cli::value::parse_urls;
+use tenet_member::Identity;
 use tenet_member::joining::{JoinError, find_own};
 use tenet_peer::Client;
-use tenet_runtime::Identity;
 use tenet_state::Member;
 
 /// The information from the cluster that a joining member needs.

@@ -25,6 +25,7 @@ pub(crate) use reports::own_report;
 
 use crate::auth::Authenticator;
 use crate::metrics::collect_peers;
+use crate::{ETCD_VERSION, Node};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -33,7 +34,6 @@ use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
 use tenet_base::MemberId;
 use tenet_peer::{Client, PeerServer, PeerUrl, Transport};
-use tenet_runtime::{ETCD_VERSION, Node};
 use tenet_tls::{ClientTls, ServerTls};
 use tokio::sync::watch;
 use tokio::time::sleep;

@@ -2,6 +2,7 @@
 
 use super::renewals::Renewed;
 use super::{Peers, snapshots, urls_of};
+use crate::{ForwardError, Matched, PeerTransport, ResponseFuture, ttl_or_zero};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,6 @@ use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
-use tenet_runtime::{ForwardError, Matched, PeerTransport, ResponseFuture, ttl_or_zero};
 
 /// The clients for what callers make this member forward, which could otherwise use up the connections of the
 /// leader. Each kind has its own limit, so that it cannot delay the others.
@@ -32,7 +32,7 @@ impl LeaseClients {
     }
 }
 
-impl PeerTransport for Peers {
+impl tenet_runtime::Outlet for Peers {
     fn send(&self, messages: Vec<Message>) {
         self.transport().send(messages);
     }
@@ -61,7 +61,9 @@ impl PeerTransport for Peers {
     fn removed(&self) {
         self.removed.send_replace(true);
     }
+}
 
+impl PeerTransport for Peers {
     fn connected_for(&self, id: MemberId) -> Option<Duration> {
         let since = self.transport().active_since(id)?;
         Some(since.elapsed())

@@ -5,6 +5,7 @@
 //! also uses.
 
 use super::Peers;
+use crate::Node;
 use crate::metrics;
 use std::time::{Duration, Instant};
 use tenet_api::metrics::Page;
@@ -13,7 +14,6 @@ use tenet_base::limits::PEER_REPORT_MS;
 use tenet_peer::CallError;
 use tenet_proto::etcdserverpb::StatusResponse;
 use tenet_proto::tenetpb::SelfReport;
-use tenet_runtime::Node;
 use tokio::time::timeout;
 
 /// The report of this member. It has no keys and no names of users.

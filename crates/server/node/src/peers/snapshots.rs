@@ -10,8 +10,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use tenet_disk::SnapshotSpace;
 use tenet_peer::{Database, DatabaseError};
-use tenet_runtime::SnapshotSpace;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
 
@@ -74,7 +74,7 @@ impl Incoming {
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        let _ = tenet_runtime::remove_large_file(&self.0);
+        let _ = tenet_disk::remove_large_file(&self.0);
     }
 }
 

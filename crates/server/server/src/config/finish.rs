@@ -11,9 +11,9 @@ use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::settings::{Settings, Source};
 use tenet_cli::value::Value;
+use tenet_member::Retention;
 use tenet_node::HashChecks;
 use tenet_peer::Network;
-use tenet_runtime::Retention;
 use tenet_transport::AccessRules;
 
 use super::flags::{auth, clustering, features, logging, member, security, tracing};

@@ -15,8 +15,8 @@ use std::time::Duration;
 use tenet_api::AuditEvents;
 use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Format, Level, Outputs, Rotation};
+use tenet_member::Retention;
 use tenet_node::HashChecks;
-use tenet_runtime::Retention;
 use tenet_transport::AccessRules;
 
 mod cluster;

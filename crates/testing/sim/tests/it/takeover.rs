@@ -8,9 +8,10 @@ use tenet_base::disk::{Completion, Disk as _, DiskOp, DiskView, FilePath, Token}
 use tenet_base::memory_disk::MemoryScratch;
 use tenet_base::world::SplitMix64;
 use tenet_base::{ClusterId, Index, MemberId, Rng as _, Term};
+use tenet_datadir::EtcdDirectory;
 use tenet_member::{
-    BootError, Booted, EtcdDirectory, Founder, JobResult, Limits, Outcome, SnapshotFile, Waiter,
-    WatchOptions, boot,
+    BootError, Booted, Founder, JobResult, Limits, Outcome, SnapshotFile, Waiter, WatchOptions,
+    boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{HashKvRequest, InternalRaftRequest, PutRequest};

@@ -19,8 +19,8 @@ use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_client::Client;
+use tenet_disk::StreamSteps;
 use tenet_proto::etcdserverpb::MemberListRequest;
-use tenet_runtime::StreamSteps;
 use tokio::sync::mpsc;
 
 use super::get::is_serializable;

@@ -2,8 +2,9 @@
 
 use tenet_cli::go::error_words;
 use tenet_cli::print::{json, table};
+use tenet_datadir::RestoreTarget;
+use tenet_member::take_in;
 use tenet_mvcc::KvHash;
-use tenet_runtime::{RestoreTarget, take_in};
 use tenet_state::{Authorized, Import};
 use tenet_store::Store;
 

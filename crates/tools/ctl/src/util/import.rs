@@ -2,7 +2,8 @@
 
 use tenet_base::Revision;
 use tenet_bolt::BoltError;
-use tenet_runtime::{NewCluster, TakeInError, take_in};
+use tenet_datadir::NewCluster;
+use tenet_member::{TakeInError, take_in};
 use tenet_state::{Import, State};
 
 use crate::snapshot_file::SnapshotFile;

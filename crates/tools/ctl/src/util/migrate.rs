@@ -3,7 +3,7 @@
 
 use tenet_cli::go::quote;
 use tenet_cli::log::{Entry, Level};
-use tenet_runtime::{MigrateTarget, migrate_to_etcd};
+use tenet_datadir::{MigrateTarget, migrate_to_etcd};
 use tenet_state::Version;
 
 use super::database::{Database, Entries, is_ours};

@@ -10,7 +10,8 @@ use tenet_cli::members;
 use tenet_cli::resolved::Resolver;
 use tenet_cli::settings::Settings;
 use tenet_cli::value::parse_urls;
-use tenet_runtime::{Founder, NewCluster, RestoreTarget};
+use tenet_datadir::{NewCluster, RestoreTarget};
+use tenet_member::Founder;
 use tenet_state::Import;
 
 use super::flags::{
@@ -69,7 +70,7 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
     log(told("restoring snapshot", path, settings, &target));
     let file = SnapshotFile::open(path)?;
     // Each file of the store takes two.
-    tenet_runtime::raise_descriptor_limit();
+    tenet_disk::raise_descriptor_limit();
     let restore = target.begin().map_err(|error| error.to_string())?;
     let scratch = restore.scratch().map_err(|error| error.to_string())?;
     let empty = Import::new(import::config(), cluster.store()).with_scratch(scratch);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tenet_cli::flag::{Effect, Flag};
 use tenet_cli::log::{Field, Level};
 use tenet_cli::settings::{Settings, Source};
-use tenet_runtime::Retention;
+use tenet_member::Retention;
 
 use crate::config::{
     ClusterState, Invocation, ServerConfig, Stop, compatibility_markdown, default_host, flags,
