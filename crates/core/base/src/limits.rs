@@ -449,40 +449,15 @@ pub const STORE_BUFFER_KEPT_MS: u64 = 3_000;
 /// Bytes of applied entries that are only in memory before they are flushed to files, or twice the
 /// bytes of the small tables, if that is more.
 pub const STORE_FLUSH_BYTES: u64 = 8 * 1024 * 1024;
-/// Bytes of entries that are not flushed, from which on puts and transactions wait for the store:
+/// Bytes of entries that are not flushed, from which on puts and transactions wait for the store.
 pub const STORE_LAG_BYTES: u64 = 128 * 1024 * 1024;
-/// at most a millisecond for so many of their bytes, so that short ones do not starve,
-pub const STORE_LAG_WAIT_BYTES_PER_MS: u64 = 10;
-/// and at most so long.
-pub const STORE_LAG_WAIT_MS_MAX: u64 = 3_000;
 /// Such bytes from which on the log waits too, for as long as it takes.
 pub const STORE_LAG_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Bytes of the files that one rewrite replaces.
 pub const STORE_REWRITE_BYTES_MAX: u64 = 128 * 1024 * 1024;
-/// Bytes that the store reads and writes per second to rewrite files under load, when little can be
-/// gained.
-pub const STORE_REWRITE_BYTES_PER_SECOND: u64 = 16 * 1024 * 1024;
 /// Bytes that are written to a file of the store before they are synced. On some file systems,
 /// syncs of the WAL wait for the un-synced data of other files.
 pub const STORE_UNSYNCED_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// On a fast disk they are fewer: so many for each millisecond that a sync of a small file takes, and at
-/// least. So are those of a received snapshot.
-pub const STORE_SYNC_STEP_BYTES: u64 = 1024 * 1024;
-/// They are not fewer while the WAL writes more than this.
-pub const WAL_BUSY_BYTES_PER_SECOND: u64 = 48 * 1024 * 1024;
-/// Bytes of a file of the store that are sent to the disk at a time before their sync: so many for each
-/// millisecond that a sync of a small file takes.
-pub const STORE_WRITE_BACK_BYTES: u64 = 256 * 1024;
-/// Duration from which a sync of the WAL counts as slow, and snapshots and rewrites rest.
-pub const WAL_SYNC_SLOW_MS: u64 = 10;
-/// They then rest so many times as long as their last step took,
-pub const BACKGROUND_REST_STEPS: u32 = 3;
-/// but no longer than this, which is far below [`PEER_SNAPSHOT_PAUSE_MS`].
-pub const BACKGROUND_REST_MS_MAX: u64 = 500;
-/// Time after any sync of the WAL in which a backup rests,
-pub const WAL_IN_USE_MS: u64 = 100;
-/// for this part of the time that its last step took.
-pub const BACKUP_REST_PERCENT: u32 = 100;
 /// The preload after a start and a received snapshot put at most `--preload-bytes` into the page cache, and
 /// at most one in so many bytes of the available memory.
 pub const PRELOAD_MEMORY_SHARE: u64 = 2;
@@ -557,8 +532,7 @@ pub const SNAPSHOT_TURN_BYTES: usize = 4 * SNAPSHOT_BLOB_BYTES;
 pub const SNAPSHOT_STEP_BYTES: usize = 8 * SNAPSHOT_BLOB_BYTES;
 /// Such pieces that wait to be sent to a client.
 pub const SNAPSHOT_STEPS_WAITING_MAX: usize = 2;
-/// Bytes of a saved snapshot between two syncs, for each millisecond that a sync takes at best, and at
-/// least; at most [`STORE_UNSYNCED_BYTES_MAX`].
+/// Bytes of a saved snapshot that are written at once.
 pub const SNAPSHOT_SAVE_STEP_BYTES: u64 = 512 * 1024;
 /// Messages of a saved snapshot that wait to be written.
 pub const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;

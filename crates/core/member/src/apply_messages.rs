@@ -2,13 +2,14 @@
 
 use crate::applied_operations::AppliedOperations;
 use crate::auth_info::AuthInfo;
-use crate::keeper::{Abandoned, StoreJob};
 use crate::messages::{Awaited, Committed, Input};
 use crate::space::SpaceReport;
+use crate::store_jobs::{Abandoned, StoreJob};
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_proto::raftpb::ConfState;
 use tenet_state::{Access, Fatal, State};
 use tenet_store::{Done, Scrubbed};
+use tenet_wal::Position;
 
 /// An input of the applier.
 #[derive(Debug)]
@@ -37,8 +38,10 @@ pub enum ApplyInput<W> {
     Export(W),
     /// Waits until no background work is left.
     Settle(W),
-    /// The keeper has completed a job.
-    JobDone(Done),
+    /// The keeper has completed a job, with the position of the snapshot if it has stored one.
+    JobDone(Done, Option<Position>),
+    /// A reader has found a damaged value.
+    DamageSeen,
     /// The keeper has abandoned a job.
     JobAbandoned(Abandoned),
     /// The keeper has completed a step of the scrub.

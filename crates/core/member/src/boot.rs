@@ -11,10 +11,11 @@
 //! do not [belong together](crate::directory). A directory of etcd must be
 //! taken over first.
 
-use crate::applier::{Applier, ApplierOptions};
+use crate::applier::{Applier, ApplierOptions, Effects};
 use crate::boot_error::BootError;
+use crate::budget::Budget;
 use crate::compactor::Retention;
-use crate::consensus::{Consensus, limited_config};
+use crate::consensus::{Consensus, ConsensusOptions, LagLimits, limited_config};
 use crate::directory::{Layout, create_member_dir, create_store_dir, is_initialized, open_log_of};
 use crate::etcd_database::{has_database, is_etcds, leave_note, set_database_aside};
 use crate::force_new_cluster::{force_once, remember_flag};
@@ -28,6 +29,7 @@ use crate::own_proposals::OwnProposals;
 use crate::progress::Progress;
 use crate::snapshot::Receiver;
 use crate::space::first_segment;
+use crate::store_jobs::JobRunner;
 use crate::tokens::Tokens;
 use crate::waiter::Waiter;
 use crate::watch::{WatchHub, WatchOptions};
@@ -83,6 +85,10 @@ pub struct Options {
     pub wal: tenet_wal::Options,
     /// Limits on requests and space.
     pub limits: Limits,
+    /// How far the store may fall behind the log.
+    pub lag: LagLimits,
+    /// The budget of background work, which the caller shares with its own.
+    pub budget: Arc<Budget>,
     /// Options of watches.
     pub watch: WatchOptions,
     /// Learners that a cluster may have.
@@ -264,7 +270,7 @@ fn restart<W: Waiter>(
         view.len(&layout.log_ballast)?.unwrap_or(0),
     ];
     let progress = Arc::clone(booted.frontend.progress());
-    booted.keeper = Keeper::new(layout, progress, ballasts, side_bytes);
+    booted.keeper.runner = JobRunner::new(layout, progress, ballasts, side_bytes);
     booted.report = opened.report;
     Ok(booted)
 }
@@ -337,17 +343,21 @@ fn assemble<W: Waiter>(
         state.lease_times(),
     ));
     let tokens = Arc::new(Tokens::new(options.token_ttl_ms));
-    let applier_options = applier_options(options);
+    let effects = Effects::new(
+        &state,
+        watches.clone(),
+        Arc::clone(&lessor),
+        Arc::clone(&tokens),
+    );
+    let applier_options = applier_options(options, identity.member, &ids);
     let consensus = Consensus::new(
         raft,
         conf_state,
         Arc::clone(&progress),
-        request_ticks(options),
         applied,
-        options.snapshot_catchup_entries,
-        ids.next(),
-        options.initial_tick_advance,
+        consensus_options(options, ids.next()),
     );
+    let runner = JobRunner::new(&Layout::new(), Arc::clone(&progress), [0, 0], 0);
     Ok(Booted {
         prepare: Vec::new(),
         identity,
@@ -362,13 +372,15 @@ fn assemble<W: Waiter>(
         applier: Applier::new(
             state,
             Arc::clone(&progress),
-            watches.clone(),
+            effects,
             own_proposals,
-            Arc::clone(&lessor),
-            Arc::clone(&tokens),
             applier_options,
         ),
-        keeper: Keeper::new(&Layout::new(), Arc::clone(&progress), [0, 0], 0),
+        keeper: Keeper::new(
+            runner,
+            Arc::clone(&options.budget),
+            options.snapshot_catchup_entries,
+        ),
         frontend: Frontend::new(identity, options.limits, progress, views, ids, recovered),
         watches,
         receiver: Receiver::new(options.state_config(identity.member), identity),
@@ -394,13 +406,27 @@ fn request_ticks(options: &Options) -> u64 {
 
 /// With etcd's default `--snapshot-count`, only bytes make a flush due: one for every 10,000 small
 /// entries would cost many syncs for little data. A smaller count is respected.
-fn applier_options(options: &Options) -> ApplierOptions {
+fn applier_options(options: &Options, member: MemberId, ids: &Arc<RequestIds>) -> ApplierOptions {
     let count = Some(options.snapshot_count);
     ApplierOptions {
+        member,
+        ids: Arc::clone(ids),
+        budget: Arc::clone(&options.budget),
         flush_entries: count
             .filter(|count| *count < limits::SNAPSHOT_COUNT)
             .unwrap_or(u64::MAX),
         request_ms: request_ticks(options) * options.tick_ms,
+    }
+}
+
+fn consensus_options(options: &Options, read_id_seed: u64) -> ConsensusOptions {
+    ConsensusOptions {
+        tick_ms: options.tick_ms,
+        request_ticks: request_ticks(options),
+        catchup_entries: options.snapshot_catchup_entries,
+        read_id_seed,
+        eager: options.initial_tick_advance,
+        lag: options.lag,
     }
 }
 

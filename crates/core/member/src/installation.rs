@@ -8,7 +8,7 @@
 //! Invariants: the files of the store belong to one state at any time; no other job is started
 //! while a snapshot is being installed.
 
-use crate::keeper::StoreJob;
+use crate::store_jobs::StoreJob;
 use tenet_base::Index;
 use tenet_state::State;
 

@@ -1,378 +1,236 @@
-//! The keeper actor, which runs jobs on the files of the store: flushes, rewrites and the scrub.
+//! The keeper actor, which works on the files of the store and watches the disk space.
 //!
-//! A flush makes the state durable up to a cut, a rewrite frees the space of dropped records, and
-//! the scrub reads files back to check them. The keeper also watches the disk space and maintains
-//! the ballast file.
+//! It runs the jobs that the applier gives it, and tells the other actors what they did. Rewrites
+//! and the scrub rest between their steps as the [`Budget`] says; flushes never do.
 //!
-//! There is one job at a time. It works on an immutable view, so the applier continues meanwhile.
-//! The log may be truncated to the cut of a flush only once that is durable. A job without enough
-//! disk space, or with a record that cannot be read, is abandoned and leaves the store unchanged;
-//! the applier decides when to start the next. Any other failure of a write or sync is final.
+//! Invariants: the log writer is told to truncate only at the cut of a flush that is durable. The
+//! caller delivers the outputs for the consensus actor before those for the applier, so that the end
+//! of a job arrives there before the beginning of the next.
 
-use crate::directory::Layout;
-use crate::progress::Progress;
-use crate::space::{Ballast, Space, SpaceReport};
+use crate::apply_messages::ApplyInput;
+use crate::budget::Budget;
+use crate::log_writer::LogInput;
+use crate::messages::{Input, JobNews};
+use crate::store_jobs::{JobResult, JobRunner, KeeperError, StoreJob};
+use std::collections::VecDeque;
 use std::sync::Arc;
-use tenet_base::disk::{Completion, DiskError, DiskOp, FilePath, Storage, Token};
-use tenet_state::State;
-use tenet_store::{Done, Job, ReadError, ScrubStep, Scrubbed};
+use tenet_base::Index;
+use tenet_base::disk::{Completion, DiskError, Storage};
+use tenet_store::Done;
 use tenet_wal::Position;
 
-/// A job on the files of the store.
+/// An input of the keeper.
 #[derive(Debug)]
-pub struct StoreJob {
-    /// The cut of a flush.
-    position: Option<Position>,
-    /// The state comes from a snapshot that is not in the log yet.
-    received: bool,
-    work: Files,
+pub enum KeeperInput {
+    /// The next job, after the result of the last.
+    Job(Box<StoreJob>),
+    /// The disk has finished a submission.
+    Completed(Completion),
+    /// The log writer has run out of disk space.
+    NoSpace,
 }
 
+/// The outputs of the keeper, in the order of their delivery.
 #[derive(Debug)]
-enum Files {
-    Written(Box<Job>),
-    Checked(ScrubStep),
+pub struct KeeperOutputs<W> {
+    /// For the consensus actor.
+    pub consensus: Vec<Input<W>>,
+    /// For the log writer.
+    pub log: Vec<LogInput>,
+    /// For the applier.
+    pub applier: Vec<ApplyInput<W>>,
+    /// The job that was completed, for the operator's log.
+    pub completed: Option<CompletedJob>,
+    /// The ballast was given up: [`Keeper::check_space`] is due at once.
+    pub space_changed: bool,
+    /// The store cannot be written: the process must exit.
+    pub fatal: Option<KeeperError>,
 }
 
-impl StoreJob {
-    /// A flush of the current state.
-    #[must_use]
-    pub fn flush(state: &mut State, with_index: bool) -> StoreJob {
-        let (index, term) = state.applied();
-        let conf_state = Some(state.conf_state().clone());
-        StoreJob {
-            position: Some(Position {
-                index,
-                term,
-                conf_state,
-            }),
-            received: false,
-            work: Files::Written(Box::new(state.flush(with_index))),
+impl<W> Default for KeeperOutputs<W> {
+    fn default() -> Self {
+        KeeperOutputs {
+            consensus: Vec::new(),
+            log: Vec::new(),
+            applier: Vec::new(),
+            completed: None,
+            space_changed: false,
+            fatal: None,
         }
     }
-
-    /// A flush of a state from a snapshot, which replaces the files of `other`. That must have no
-    /// job under way.
-    #[must_use]
-    pub fn install(state: &mut State, other: &State) -> StoreJob {
-        state.supersede(other);
-        StoreJob {
-            received: true,
-            ..StoreJob::flush(state, true)
-        }
-    }
-
-    /// A rewrite, if it would free enough space.
-    #[must_use]
-    pub fn rewrite(state: &mut State) -> Option<StoreJob> {
-        Some(StoreJob {
-            position: None,
-            received: false,
-            work: Files::Written(Box::new(state.rewrite()?)),
-        })
-    }
-
-    /// The next step of the scrub; `None` at the end of a pass.
-    #[must_use]
-    pub fn scrub(state: &mut State) -> Option<StoreJob> {
-        Some(StoreJob {
-            position: None,
-            received: false,
-            work: Files::Checked(state.scrub()?),
-        })
-    }
-
-    /// Whether the job only frees space, so that it may run slowly and may be abandoned.
-    #[must_use]
-    pub fn is_rewrite(&self) -> bool {
-        self.position.is_none()
-    }
 }
 
-/// The result of a job.
-#[derive(Debug)]
-pub enum JobResult {
-    /// The job is done.
-    Done {
-        /// The cut of a flush, up to which the log may be truncated.
-        position: Option<Position>,
-        /// The cut of a flush of a received snapshot, for the consensus actor.
-        received: Option<Position>,
-        /// For the applier.
-        done: Box<Done>,
+/// A job that has written `bytes`. `index` is the new cut of the store.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub enum CompletedJob {
+    Flush {
+        index: Index,
+        bytes: u64,
+        wrote_index: bool,
     },
-    /// The job was abandoned; the store is unchanged.
-    Abandoned(Abandoned),
-    /// A step of the scrub is done.
-    Scrubbed(Scrubbed),
-}
-
-/// Why a job was abandoned.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Abandoned {
-    /// There was not enough disk space.
-    #[error("no disk space: {0}")]
-    NoSpace(DiskError),
-    /// A record that had to be copied cannot be read.
-    #[error(transparent)]
-    Unreadable(#[from] ReadError),
-}
-
-/// Why the store cannot be written: the process must exit.
-#[derive(Debug, thiserror::Error)]
-pub enum KeeperError {
-    /// The disk failed.
-    #[error(transparent)]
-    Disk(#[from] DiskError),
-    /// A record that had to be copied cannot be read, and the job cannot be undone any more.
-    #[error(transparent)]
-    Read(#[from] ReadError),
-}
-
-/// A flush or a rewrite.
-#[derive(Debug)]
-struct Writing {
-    position: Option<Position>,
-    received: bool,
-    job: Box<Job>,
-}
-
-#[derive(Debug)]
-enum Work {
-    Job(Box<Writing>),
-    /// The files of an abandoned job are being removed.
-    Undoing(Abandoned),
-    Ballast,
+    Snapshot {
+        index: Index,
+        bytes: u64,
+    },
+    Rewrite {
+        bytes: u64,
+    },
 }
 
 /// The keeper actor.
 #[derive(Debug)]
 pub struct Keeper {
-    space: Space,
-    progress: Arc<Progress>,
-    log_dir: FilePath,
-    store_dir: FilePath,
-    /// Submissions that the disk works on, oldest first.
-    running: Vec<(Token, Work)>,
-    next_token: u64,
-    failed: bool,
+    pub(crate) runner: JobRunner,
+    budget: Arc<Budget>,
+    /// Entries before the last flush that stay in the log for slow followers.
+    catchup_entries: u64,
+    /// Inputs that wait for the end of a rest.
+    waiting: VecDeque<KeeperInput>,
+    rests_until_us: u64,
+    /// The bytes of the current job that are accounted for.
+    moved_bytes: u64,
 }
 
 impl Keeper {
-    /// A keeper that only writes the first store of a data directory.
-    #[must_use]
-    pub fn of_new_directory() -> Self {
-        Keeper::new(&Layout::new(), Arc::default(), [0, 0], 0)
-    }
-
-    /// `ballasts` are the lengths of the ballast files of the store and of the WAL, `side_bytes` is
-    /// the length of the files that a flush writes beside the segments.
-    pub(crate) fn new(
-        layout: &Layout,
-        progress: Arc<Progress>,
-        ballasts: [u64; 2],
-        side_bytes: u64,
-    ) -> Self {
-        let ballast = |path: &FilePath, bytes| Ballast {
-            path: path.clone(),
-            bytes,
-        };
-        let space = Space::new(
-            ballast(&layout.ballast, ballasts[0]),
-            ballast(&layout.log_ballast, ballasts[1]),
-            side_bytes,
-        );
+    pub(crate) fn new(runner: JobRunner, budget: Arc<Budget>, catchup_entries: u64) -> Self {
         Keeper {
-            space,
-            progress,
-            log_dir: layout.wal.clone(),
-            store_dir: layout.store.clone(),
-            running: Vec::new(),
-            next_token: 0,
-            failed: false,
+            runner,
+            budget,
+            catchup_entries,
+            waiting: VecDeque::new(),
+            rests_until_us: 0,
+            moved_bytes: 0,
         }
     }
 
-    /// Starts a job. A step of the scrub is done at once.
-    ///
-    /// # Errors
-    /// If the job cannot start.
-    ///
-    /// # Panics
-    /// If another job is under way: the applier starts the next only after the result of the last.
-    pub fn start(
+    /// Handles a batch of inputs, leaving it empty, and appends the results to `out`. `now_us` is
+    /// the time on the clock of the budget.
+    pub fn handle<W>(
         &mut self,
-        job: StoreJob,
+        inputs: &mut Vec<KeeperInput>,
+        now_us: u64,
         disk: &mut dyn Storage,
-    ) -> Result<Option<JobResult>, KeeperError> {
-        let busy = |(_, work): &(Token, Work)| !matches!(work, Work::Ballast);
-        assert!(
-            !self.running.iter().any(busy),
-            "a job was started while another is under way"
-        );
-        let StoreJob {
-            position,
-            received,
-            work,
-        } = job;
-        match work {
-            Files::Written(job) => self.step(
-                Box::new(Writing {
-                    position,
-                    received,
-                    job,
-                }),
-                disk,
-            ),
-            Files::Checked(step) => Ok(Some(JobResult::Scrubbed(step.run(disk)))),
-        }
-    }
-
-    /// Bytes that the current job has written. A rewrite counts those that it has read too.
-    #[must_use]
-    pub fn moved_bytes(&self) -> u64 {
-        self.writings().map(|one| one.job.moved_bytes()).sum()
-    }
-
-    /// Bytes that the current rewrite has read and written.
-    #[must_use]
-    pub fn rewritten_bytes(&self) -> u64 {
-        let rewrites = self.writings().filter(|one| one.position.is_none());
-        rewrites.map(|one| one.job.moved_bytes()).sum()
-    }
-
-    fn writings(&self) -> impl Iterator<Item = &Writing> {
-        self.running.iter().filter_map(|(_, work)| match work {
-            Work::Job(writing) => Some(&**writing),
-            _ => None,
-        })
-    }
-
-    /// Continues after a completion of the disk. Returns the result of the job once it has ended.
-    ///
-    /// # Errors
-    /// If the disk failed or a file is damaged; the caller must exit the process.
-    pub fn completed(
-        &mut self,
-        completion: Completion,
-        disk: &mut dyn Storage,
-    ) -> Result<Option<JobResult>, KeeperError> {
-        if self.failed {
-            return Ok(None);
-        }
-        assert!(!self.running.is_empty(), "a completion without a job");
-        let (token, work) = self.running.remove(0);
-        assert!(
-            token == completion.token,
-            "completions arrived out of order"
-        );
-        match (work, completion.result) {
-            (Work::Job(writing), Ok(())) => self.step(writing, disk),
-            (Work::Job(writing), Err(error)) if error.no_space => {
-                // The ballast is used for flushes, and for rewrites only if space is low: then they
-                // are what frees it.
-                if writing.position.is_some() || self.progress.is_space_low() {
-                    self.ran_out(disk);
+        out: &mut KeeperOutputs<W>,
+    ) {
+        for input in inputs.drain(..) {
+            match input {
+                KeeperInput::NoSpace => out.space_changed |= self.runner.ran_out(disk),
+                KeeperInput::Job(job) if job.is_flush() => {
+                    self.rests_until_us = 0;
+                    self.waiting.push_back(KeeperInput::Job(job));
                 }
-                self.give_up(
-                    &writing,
-                    Abandoned::NoSpace(error.clone()),
-                    error.into(),
-                    disk,
-                )?;
-                Ok(None)
+                other => self.waiting.push_back(other),
             }
-            (Work::Undoing(why), Ok(())) => Ok(Some(JobResult::Abandoned(why))),
-            (Work::Ballast, result) => {
-                // The member can run without ballast, so a failure to create it is not an error.
-                if result.is_err() {
-                    self.space.not_made();
-                }
-                Ok(None)
-            }
-            (Work::Job(_) | Work::Undoing(_), Err(error)) => {
-                self.failed = true;
-                Err(error.into())
+        }
+        while now_us >= self.rests_until_us && out.fatal.is_none() {
+            let stepped = match self.waiting.pop_front() {
+                Some(KeeperInput::Job(job)) => self.runner.start(*job, disk),
+                Some(KeeperInput::Completed(completion)) => self.runner.completed(completion, disk),
+                _ => return,
+            };
+            match stepped {
+                Ok(None) => self.account(now_us, out),
+                Ok(Some(result)) => self.ended(result, now_us, out),
+                Err(error) => out.fatal = Some(error),
             }
         }
     }
 
-    /// Checks the disk space, and creates the ballast if there is enough. To be called about every
-    /// [`SPACE_LOOK_MS`](tenet_base::limits::SPACE_LOOK_MS).
+    /// When [`Keeper::handle`] has to be called again, if work waits for the end of a rest.
+    #[must_use]
+    pub fn resumes_us(&self) -> Option<u64> {
+        (!self.waiting.is_empty()).then_some(self.rests_until_us)
+    }
+
+    /// Whether a flush is under way. Other jobs may be left unfinished when the member stops.
+    #[must_use]
+    pub fn is_flushing(&self) -> bool {
+        self.runner.is_flushing()
+    }
+
+    /// Checks the disk space and reports it. Returns the milliseconds until the next check.
     ///
     /// # Errors
     /// If the disk space cannot be read.
-    pub fn check_space(&mut self, disk: &mut dyn Storage) -> Result<SpaceReport, DiskError> {
-        let (store, log) = (disk.space(&self.store_dir)?, disk.space(&self.log_dir)?);
-        let (ops, report) = self.space.check(store, log);
-        self.move_ballast(ops, disk);
-        self.progress.set_space_low(report.low);
-        Ok(report)
+    pub fn check_space<W>(
+        &mut self,
+        disk: &mut dyn Storage,
+        out: &mut KeeperOutputs<W>,
+    ) -> Result<u64, DiskError> {
+        let report = self.runner.check_space(disk)?;
+        out.applier.push(ApplyInput::Space(report));
+        out.log.push(LogInput::Space {
+            low: report.low,
+            segment_parts: report.segment_parts,
+        });
+        Ok(report.next_check_ms)
     }
 
-    /// Removes the ballast because a write has found no space. Returns whether there was one.
-    pub fn ran_out(&mut self, disk: &mut dyn Storage) -> bool {
-        let ops = self.space.ran_out();
-        let had_ballast = !ops.is_empty();
-        self.move_ballast(ops, disk);
-        had_ballast
-    }
-
-    fn move_ballast(&mut self, ops: Vec<DiskOp>, disk: &mut dyn Storage) {
-        if !ops.is_empty() {
-            self.submit(Work::Ballast, ops, disk);
+    /// Reports the last step of the job, and pays for that of a rewrite.
+    fn account<W>(&mut self, now_us: u64, out: &mut KeeperOutputs<W>) {
+        let bytes = self.runner.moved_bytes().saturating_sub(self.moved_bytes);
+        if bytes == 0 {
+            return;
+        }
+        self.moved_bytes += bytes;
+        let is_flush = self.runner.is_flushing();
+        out.consensus
+            .push(Input::Job(JobNews::Moved { bytes, is_flush }));
+        if !is_flush {
+            self.rests_until_us = now_us + self.budget.spend_to_free(now_us, bytes);
         }
     }
 
-    fn step(
-        &mut self,
-        mut writing: Box<Writing>,
-        disk: &mut dyn Storage,
-    ) -> Result<Option<JobResult>, KeeperError> {
-        match writing.job.step() {
-            Ok(Some(ops)) => self.submit(Work::Job(writing), ops, disk),
-            Ok(None) => {
-                let Writing {
-                    position,
-                    received,
-                    job,
-                } = *writing;
-                let done = Box::new(job.finish(disk)?);
-                self.space.set_side_bytes(done.side_bytes());
-                let (position, received) = match received {
-                    true => (None, position),
-                    false => (position, None),
-                };
-                return Ok(Some(JobResult::Done {
-                    position,
-                    received,
-                    done,
-                }));
+    fn ended<W>(&mut self, result: JobResult, now_us: u64, out: &mut KeeperOutputs<W>) {
+        self.moved_bytes = 0;
+        let mut has_flushed = false;
+        let for_applier = match result {
+            JobResult::Done {
+                position,
+                received,
+                done,
+            } => {
+                has_flushed = position.is_some() || received.is_some();
+                out.completed = Some(self.completed(position, received.as_ref(), &done, out));
+                ApplyInput::JobDone(*done, received)
             }
-            Err(error) => self.give_up(&writing, error.clone().into(), error.into(), disk)?,
-        }
-        Ok(None)
-    }
-
-    fn give_up(
-        &mut self,
-        writing: &Writing,
-        why: Abandoned,
-        too_late: KeeperError,
-        disk: &mut dyn Storage,
-    ) -> Result<(), KeeperError> {
-        let Some(ops) = writing.job.give_up() else {
-            self.failed = true;
-            return Err(too_late);
+            JobResult::Abandoned(why) => ApplyInput::JobAbandoned(why),
+            JobResult::Scrubbed(found) => {
+                self.rests_until_us = now_us + self.budget.spend(now_us, found.bytes);
+                ApplyInput::Scrubbed(found)
+            }
         };
-        self.submit(Work::Undoing(why), ops, disk);
-        Ok(())
+        out.consensus
+            .push(Input::Job(JobNews::Ended { has_flushed }));
+        out.applier.push(for_applier);
     }
 
-    fn submit(&mut self, work: Work, ops: Vec<DiskOp>, disk: &mut dyn Storage) {
-        self.next_token += 1;
-        let token = Token(self.next_token);
-        self.running.push((token, work));
-        disk.submit(token, ops);
+    fn completed<W>(
+        &self,
+        flushed: Option<Position>,
+        received: Option<&Position>,
+        done: &Done,
+        out: &mut KeeperOutputs<W>,
+    ) -> CompletedJob {
+        let bytes = done.written_bytes;
+        if let Some(position) = received {
+            let index = position.index;
+            return CompletedJob::Snapshot { index, bytes };
+        }
+        let Some(position) = flushed else {
+            return CompletedJob::Rewrite { bytes };
+        };
+        let (index, wrote_index) = (position.index, done.wrote_index);
+        let release_through = Index(index.get().saturating_sub(self.catchup_entries));
+        out.log.push(LogInput::Truncate {
+            position,
+            release_through,
+        });
+        CompletedJob::Flush {
+            index,
+            bytes,
+            wrote_index,
+        }
     }
 }

@@ -87,8 +87,29 @@ pub enum Input<W> {
     ConfChanged(ConfChangeV2),
     /// The applier cannot apply the next entry: another member should lead.
     Stuck,
+    /// The progress of the keeper, for back-pressure.
+    Job(JobNews),
     /// The member stops: fail all waiters.
     Stop,
+}
+
+/// The progress of a job of the keeper.
+#[derive(Clone, Copy, Debug)]
+pub enum JobNews {
+    /// The applier has given the keeper a job.
+    Begun,
+    /// It has read or written more bytes.
+    Moved {
+        /// The bytes of the last step.
+        bytes: u64,
+        /// Whether it is a flush.
+        is_flush: bool,
+    },
+    /// It has ended.
+    Ended {
+        /// Whether it has made everything durable that was applied when it began.
+        has_flushed: bool,
+    },
 }
 
 /// A follower, and its term at a moment after a client had sent a request.
@@ -163,6 +184,8 @@ pub struct Outputs<W> {
     pub answers: Vec<(W, Result<Outcome, ApiError>)>,
     /// Entries that have left the log in memory, to be dropped on any thread.
     pub forgotten: Vec<VecDeque<Entry>>,
+    /// The number of writes and appends that were delayed for the store.
+    pub delayed: u64,
     /// Events for the operator's log.
     pub notices: Vec<Notice>,
     /// The process must exit; the text says why.
@@ -211,6 +234,7 @@ impl<W> Default for Outputs<W> {
             snapshots: Vec::new(),
             answers: Vec::new(),
             forgotten: Vec::new(),
+            delayed: 0,
             notices: Vec::new(),
             fatal: None,
         }
@@ -257,6 +281,11 @@ pub enum Notice {
     TooFarBehind(MemberId),
     /// So many entries wait for the applier that this member takes no more from its peers.
     ApplierFarBehind,
+    /// The store is so far behind the log that writes are delayed.
+    StoreFarBehind {
+        /// The bytes of entries that are not flushed.
+        unflushed_bytes: u64,
+    },
     /// A ReadIndex round was not confirmed in time and is sent again.
     ReadIndexRetried,
 }

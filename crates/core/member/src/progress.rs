@@ -34,9 +34,6 @@ pub struct Progress {
     compacting: AtomicBool,
     /// A reader found a damaged value, and the applier has not handled it yet.
     damage_seen: AtomicBool,
-    /// Bytes per second that a rewrite may read and write.
-    rewrite_rate: AtomicU64,
-    flush_bytes: AtomicU64,
     store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
@@ -121,16 +118,6 @@ impl Progress {
         self.store_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Bytes per second that a rewrite of files may read and write.
-    pub fn rewrite_bytes_per_second(&self) -> u64 {
-        self.rewrite_rate.load(Ordering::Relaxed)
-    }
-
-    /// Bytes of entries that make a flush due.
-    pub fn flush_bytes(&self) -> u64 {
-        self.flush_bytes.load(Ordering::Relaxed)
-    }
-
     /// How often the leader has changed since the start.
     pub fn leader_changes(&self) -> u64 {
         self.leader_changes.load(Ordering::Relaxed)
@@ -167,14 +154,6 @@ impl Progress {
 
     pub(crate) fn set_learner(&self, learner: bool) {
         self.is_learner.store(learner, Ordering::Release);
-    }
-
-    pub(crate) fn set_flush_bytes(&self, bytes: u64) {
-        self.flush_bytes.store(bytes, Ordering::Relaxed);
-    }
-
-    pub(crate) fn set_rewrite_bytes_per_second(&self, rate: u64) {
-        self.rewrite_rate.store(rate, Ordering::Relaxed);
     }
 
     pub(crate) fn set_stuck(&self, stuck: bool) {

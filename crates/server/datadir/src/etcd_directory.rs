@@ -20,7 +20,7 @@ use tenet_member::etcd_database::{
     applied_in, is_etcds, knows_member, received_database, unusable,
 };
 use tenet_member::founding::FOUNDING_TERM;
-use tenet_member::{BootError, Identity, Keeper, Options, StoreJob, take_in};
+use tenet_member::{BootError, Identity, JobRunner, Options, StoreJob, take_in};
 use tenet_proto::raftpb::ConfState;
 use tenet_state::{Import, State};
 
@@ -128,7 +128,7 @@ impl EtcdDirectory {
                     path: layout.store.parent(),
                 },
             ],
-            keeper: Keeper::of_new_directory(),
+            runner: JobRunner::of_new_directory(),
             flush: StoreJob::install(state, &nothing),
             log: Vec::new(),
         }

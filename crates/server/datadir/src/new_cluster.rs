@@ -1,7 +1,7 @@
 //! The content of the data directory of a member that is restored from a snapshot.
 //!
 //! Its log is that of a new cluster (see [`tenet_member::founding`]), with a snapshot record after the entries
-//! that add the members. Its store is flushed at that index by a [`Keeper`], as in a running
+//! that add the members. Its store is flushed at that index by a [`JobRunner`], as in a running
 //! member. The store is written before the log, so that a member can start from any directory with
 //! a log.
 
@@ -9,7 +9,7 @@ use tenet_base::disk::{DiskOp, DiskView};
 use tenet_base::{Index, Term};
 use tenet_member::directory::{Layout, create_member_dir, create_store_dir};
 use tenet_member::founding::{founding_conf_state, founding_entries, founding_identity};
-use tenet_member::{BootError, Founder, Identity, Keeper, StoreJob, first_segment};
+use tenet_member::{BootError, Founder, Identity, JobRunner, StoreJob, first_segment};
 use tenet_state::{InitialCluster, Member, State, bootstrap_member_id};
 use tenet_store::Store;
 use tenet_wal::Position;
@@ -28,7 +28,7 @@ pub struct NewDirectory {
     /// Operations to run first.
     pub prepare: Vec<DiskOp>,
     /// Runs the flush.
-    pub keeper: Keeper,
+    pub runner: JobRunner,
     /// The flush of the state.
     pub flush: StoreJob,
     /// Operations that create the log, to run once the flush is durable.
@@ -109,7 +109,7 @@ impl NewCluster {
         writer.save_position(&position, &mut log);
         NewDirectory {
             prepare: [create_member_dir(&layout), create_store_dir(&layout)].concat(),
-            keeper: Keeper::of_new_directory(),
+            runner: JobRunner::of_new_directory(),
             flush: StoreJob::flush(state, true),
             log,
         }

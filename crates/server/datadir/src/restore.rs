@@ -225,16 +225,16 @@ pub(crate) fn write_files(
 ) -> Result<(), RestoreError> {
     let NewDirectory {
         prepare,
-        mut keeper,
+        mut runner,
         flush,
         log,
     } = directory;
     writes.wait()?;
     disk.run(prepare)?;
-    keeper.start(flush, disk)?;
+    runner.start(flush, disk)?;
     loop {
         for completion in disk.take_completions() {
-            match keeper.completed(completion, disk)? {
+            match runner.completed(completion, disk)? {
                 None | Some(JobResult::Scrubbed(_)) => {}
                 Some(JobResult::Done { .. }) => return Ok(disk.run(log)?),
                 Some(JobResult::Abandoned(why)) => return Err(why.into()),

@@ -6,14 +6,15 @@
 //! Invariant: a removed file only loses its name, and is never truncated. Another program, such as
 //! `tar`, may still be reading it.
 
+use crate::pacer::Pacer;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Deref;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
-use std::time::Instant;
 use tenet_base::limits::FILES_CLOSING_MAX;
 
 static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
@@ -24,11 +25,21 @@ static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
     sender
 });
 
-/// Closes a file, and rests as long as that took: while a disk discards blocks, writes of the log wait.
+/// Freeing a file costs the disk about one byte of work for so many of its bytes.
+const FREED_BYTES_PER_SPENT: u64 = 16;
+
+/// Closes a file, and pays for the blocks that this frees: while a disk discards them, the WAL waits.
 fn close(closing: Closing) {
-    let began = Instant::now();
+    let removed = closing
+        .file
+        .metadata()
+        .ok()
+        .filter(|file| file.nlink() == 0);
+    let pacer = closing.pacer.clone();
     drop(closing);
-    thread::sleep(began.elapsed());
+    if let Some((file, pacer)) = removed.zip(pacer) {
+        pacer.spend_to_free(file.len() / FREED_BYTES_PER_SPENT);
+    }
 }
 
 /// A file, and a name of it that is removed when it is closed.
@@ -36,6 +47,7 @@ fn close(closing: Closing) {
 struct Closing {
     file: File,
     name: Option<PathBuf>,
+    pacer: Option<Pacer>,
 }
 
 impl Drop for Closing {
@@ -52,16 +64,34 @@ impl Drop for Closing {
 pub(crate) struct ClosedLater(Option<Closing>);
 
 impl ClosedLater {
+    /// A file of a running member.
+    pub(crate) fn paced(file: File, pacer: &Pacer) -> Self {
+        let pacer = Some(pacer.clone());
+        ClosedLater(Some(Closing {
+            file,
+            name: None,
+            pacer,
+        }))
+    }
+
     /// A file whose `name` is removed then, too.
     pub(crate) fn temporary(file: File, name: PathBuf) -> Self {
         let name = Some(name);
-        ClosedLater(Some(Closing { file, name }))
+        ClosedLater(Some(Closing {
+            file,
+            name,
+            pacer: None,
+        }))
     }
 }
 
 impl From<File> for ClosedLater {
     fn from(file: File) -> Self {
-        ClosedLater(Some(Closing { file, name: None }))
+        ClosedLater(Some(Closing {
+            file,
+            name: None,
+            pacer: None,
+        }))
     }
 }
 
@@ -85,7 +115,7 @@ impl Drop for ClosedLater {
 ///
 /// # Errors
 /// If it cannot be removed.
-pub fn remove_large_file(path: &Path) -> io::Result<()> {
-    let _open = File::open(path).map(ClosedLater::from);
+pub fn remove_large_file(path: &Path, pacer: &Pacer) -> io::Result<()> {
+    let _open = File::open(path).map(|file| ClosedLater::paced(file, pacer));
     fs::remove_file(path)
 }

@@ -7,7 +7,7 @@
 use crate::closer::ClosedLater;
 use crate::system::{create_new, reserve};
 use crate::view::OpenFile;
-use crate::{LateWrites, Roots, StreamSteps, disk_error};
+use crate::{LateWrites, Roots, disk_error};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rustix::fs::{Advice, fadvise};
@@ -17,7 +17,7 @@ use std::io::{self, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use tenet_base::disk::{DRAFT_ENDING, DiskError, FilePath, FileReader};
-use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, STORE_SYNC_STEP_BYTES};
+use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, STORE_UNSYNCED_BYTES_MAX};
 
 /// The number of the next draft. Those of an earlier process are removed at the start.
 static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);
@@ -35,7 +35,7 @@ pub(crate) struct DraftWriter {
 enum Purpose {
     /// Drafts are synced in small steps, since a log may wait behind each. That takes long, so the
     /// other thread writes them too.
-    RunningMember(Arc<Mutex<StreamSteps>>),
+    RunningMember,
     /// Nothing else uses the disk, so a draft is written while the last is synced.
     FirstStore { drafts_dir: FilePath },
 }
@@ -43,10 +43,9 @@ enum Purpose {
 impl DraftWriter {
     /// For a running member. No more than `cached_bytes_max` stay in the page cache.
     pub(crate) fn of_member(roots: Roots, cached_bytes_max: u64, writes: LateWrites) -> Self {
-        let steps = StreamSteps::new(STORE_SYNC_STEP_BYTES);
         DraftWriter {
             roots,
-            purpose: Purpose::RunningMember(Arc::new(Mutex::new(steps))),
+            purpose: Purpose::RunningMember,
             writes,
             cached: Cached::new(cached_bytes_max),
         }
@@ -66,7 +65,7 @@ impl DraftWriter {
     pub(crate) fn write(&self, dir: &FilePath, pieces: &[Bytes]) -> Result<Arc<Draft>, DiskError> {
         let dir = match &self.purpose {
             Purpose::FirstStore { drafts_dir } => drafts_dir,
-            Purpose::RunningMember(_) => dir,
+            Purpose::RunningMember => dir,
         };
         let number = NEXT_DRAFT.fetch_add(1, Ordering::Relaxed);
         let path = dir.join(&format!("{number}{DRAFT_ENDING}"));
@@ -99,7 +98,7 @@ impl DraftWriter {
         fs::remove_file(link)?;
         let len_bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
         match self.purpose {
-            Purpose::RunningMember(_) => reserve(&writer, len_bytes)?,
+            Purpose::RunningMember => reserve(&writer, len_bytes)?,
             Purpose::FirstStore { .. } => pieces.iter().try_for_each(|p| writer.write_all(p))?,
         }
         let draft = Draft {
@@ -127,28 +126,23 @@ impl Draft {
     /// Makes it durable. `writer` must be the descriptor for all its writes, or an error could be missed.
     fn finish(&self, writer: &File, pieces: &[Bytes], purpose: &Purpose) -> Result<(), DiskError> {
         let written = match purpose {
-            Purpose::RunningMember(steps) => self.write_in_steps(writer, pieces, &mut steps.lock()),
+            Purpose::RunningMember => self.write_in_steps(writer, pieces),
             Purpose::FirstStore { .. } => writer.sync_data().map_err(self.failed("sync")),
         };
         self.written.get_or_init(|| written).clone()
     }
 
-    fn write_in_steps(
-        &self,
-        mut writer: &File,
-        pieces: &[Bytes],
-        steps: &mut StreamSteps,
-    ) -> Result<(), DiskError> {
-        for mut rest in pieces.iter().map(Bytes::as_ref) {
-            while !rest.is_empty() {
-                let now = steps.cut(&mut rest);
-                writer.write_all(now).map_err(self.failed("write"))?;
-                if steps.ends_with(now.len() as u64) {
-                    steps.sync(writer).map_err(self.failed("sync"))?;
-                }
+    fn write_in_steps(&self, mut writer: &File, pieces: &[Bytes]) -> Result<(), DiskError> {
+        let mut unsynced_bytes = 0;
+        for piece in pieces {
+            if unsynced_bytes >= STORE_UNSYNCED_BYTES_MAX {
+                writer.sync_data().map_err(self.failed("sync"))?;
+                unsynced_bytes = 0;
             }
+            writer.write_all(piece).map_err(self.failed("write"))?;
+            unsynced_bytes += piece.len() as u64;
         }
-        steps.sync(writer).map_err(self.failed("sync"))
+        writer.sync_data().map_err(self.failed("sync"))
     }
 
     fn failed(&self, operation: &'static str) -> impl Fn(io::Error) -> DiskError {
@@ -243,14 +237,10 @@ mod tests {
     }
 
     #[test]
-    fn a_member_goes_on_while_its_draft_is_written_and_a_reader_waits_for_that() {
+    fn a_reader_waits_until_the_draft_is_written() {
         let dir = tempfile::tempdir().unwrap();
-        let [writer, _] = writers(dir.path());
-        let Purpose::RunningMember(steps) = &writer.purpose else {
-            panic!("the first is for a member");
-        };
-        let stalled = steps.lock();
-        let draft = writer.write(&FilePath::new(""), &["abcd".into()]).unwrap();
+        let ([writer, _], pieces) = (writers(dir.path()), ["abcd".into()]);
+        let (file, draft) = writer.create(FilePath::new("0.draft"), &pieces).unwrap();
         assert_eq!(draft.read_cached(0, 4), Ok(None));
         std::thread::scope(|scope| {
             let reads = [Draft::read, Draft::read_once].map(|read| {
@@ -259,7 +249,7 @@ mod tests {
             });
             // A reader that does not wait finds zeros meanwhile.
             std::thread::sleep(Duration::from_millis(20));
-            drop(stalled);
+            draft.finish(&file, &pieces, &writer.purpose).unwrap();
             for read in reads {
                 assert_eq!(read.join().unwrap().unwrap(), "abcd");
             }

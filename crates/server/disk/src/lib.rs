@@ -14,12 +14,10 @@ mod late_writes;
 mod lock_holder;
 mod memory;
 mod metrics;
-mod pressure;
+mod pacer;
 mod scratch;
 mod segment;
 mod snapshot_space;
-mod stream_steps;
-mod sync_steps;
 mod system;
 #[cfg(test)]
 mod tests;
@@ -27,10 +25,9 @@ mod view;
 
 pub use closer::remove_large_file;
 pub use late_writes::LateWrites;
-pub use pressure::LogPressure;
+pub use pacer::Pacer;
 pub use scratch::ScratchFile;
 pub use snapshot_space::SnapshotSpace;
-pub use stream_steps::StreamSteps;
 pub use system::raise_descriptor_limit;
 pub use system::{ignore_missing, uninterrupted};
 
@@ -47,7 +44,6 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use sync_steps::SyncSteps;
 use system::{create_dir, lock, reserve};
 use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, DiskView, FilePath, Token};
 use tenet_base::limits::SPACE_AMPLE_BYTES;
@@ -89,7 +85,7 @@ pub struct RealDisk {
     completions: Vec<Completion>,
     metrics: Arc<DiskMetrics>,
     sync: bool,
-    steps: SyncSteps,
+    pacer: Pacer,
     segment: Option<OpenSegment>,
     /// Whether each write to the WAL has only zeros behind it.
     only_appends: bool,
@@ -106,11 +102,18 @@ impl RealDisk {
             completions: Vec::new(),
             metrics,
             sync,
-            steps: SyncSteps::default(),
+            pacer: Pacer::default(),
             segment: None,
             only_appends: false,
             ample_bytes: SPACE_AMPLE_BYTES,
         }
+    }
+
+    /// The same disk for a running member. Its fsyncs of the WAL set the rate of `pacer`, and its
+    /// deletions pay there.
+    #[must_use]
+    pub fn paced_by(self, pacer: Pacer) -> Self {
+        RealDisk { pacer, ..self }
     }
 
     /// The same disk for a WAL that is repaired, so that it has only zeros behind each write.
@@ -157,7 +160,7 @@ impl RealDisk {
             DiskOp::Write { path, offset, data } if path.as_str().starts_with(WAL_DIR) => {
                 self.write_wal(&path, offset, &data)
             }
-            DiskOp::Write { path, offset, data } => self.write(&path, offset, &data),
+            DiskOp::Write { path, offset, data } => self.file(&path)?.write_all_at(&data, offset),
             DiskOp::SetLen { path, len } => {
                 // Zeros would make the file longer again.
                 if let Some(segment) = self.segment.take_if(|segment| *segment.path() == path) {
@@ -210,7 +213,7 @@ impl RealDisk {
         let full = self.roots.locate(path);
         // Freeing a whole segment of the WAL can take 40 ms.
         if (is_index(path) || self.only_appends) && self.has_ample_space(path) {
-            return ignore_missing(remove_large_file(&full));
+            return ignore_missing(remove_large_file(&full, &self.pacer));
         }
         ignore_missing(fs::remove_file(full))
     }
@@ -245,30 +248,11 @@ impl RealDisk {
             let waited = segment.map(|segment| segment.synced(path, &self.open[path]));
             let took = now - begin + waited.unwrap_or_default();
             self.metrics.wal_sync.record(took);
-            self.metrics.pressure.synced(now, took);
+            self.pacer.synced(took);
         } else if tenet_store::is_commit(path) {
-            let took = begin.elapsed();
-            self.metrics.commit.record(took);
-            self.steps.measured(took);
-            self.steps.logged(begin, self.metrics.wal_bytes.get());
+            self.metrics.commit.record(begin.elapsed());
         }
-        self.steps.synced();
         Ok(())
-    }
-
-    fn write(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {
-        // Before the write, since the caller may sync after it.
-        if offset > 0 && self.steps.is_due() {
-            self.sync_data(path)?;
-        }
-        let completed = self.steps.wrote(offset..offset + data.len() as u64);
-        self.file(path)?.write_all_at(data, offset)?;
-        // The disk may be at its limit of requests, of which many pieces would leave the log fewer.
-        if self.metrics.pressure.is_log_slow(Instant::now()) {
-            return Ok(());
-        }
-        let file = self.file(path)?;
-        uninterrupted(|| tenet_linux::start_write_back(file, completed.clone()))
     }
 
     fn write_wal(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -1,6 +1,5 @@
 //! The durations and bytes of the disk's work.
 
-use crate::pressure::LogPressure;
 use tenet_base::counters::{Counter, Timer, doubling};
 
 /// The bounds of the histograms, as in etcd.
@@ -17,8 +16,6 @@ pub struct DiskMetrics {
     pub wal_bytes: Counter,
     /// Duration of the sync that commits a flush of the store, after its data was synced.
     pub commit: Timer,
-    /// x
-    pub pressure: LogPressure,
 }
 
 impl Default for DiskMetrics {
@@ -28,7 +25,6 @@ impl Default for DiskMetrics {
             wal_write: Timer::new(&DISK_SECONDS),
             wal_bytes: Counter::new(),
             commit: Timer::new(&DISK_SECONDS),
-            pressure: LogPressure::default(),
         }
     }
 }

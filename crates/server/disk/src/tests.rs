@@ -3,8 +3,7 @@
 use crate::*;
 use bytes::Bytes;
 use std::os::unix::fs::MetadataExt as _;
-use std::time::Duration;
-use tenet_base::limits::{STORE_WRITE_BACK_BYTES, WAL_SEGMENT_BYTES};
+use tenet_base::limits::WAL_SEGMENT_BYTES;
 
 /// A temporary directory beside the test's program. The usual one may be in memory.
 pub(crate) fn dir_on_disk() -> tempfile::TempDir {
@@ -72,38 +71,6 @@ fn io_counter(name: &str) -> Option<u64> {
 
 fn fetched_bytes() -> usize {
     io_counter("read_bytes").unwrap_or(0) as usize
-}
-
-/// Writes a piece of a file twice. Returns whether it was sent to the disk in between, `None` if that is
-/// not counted here.
-fn is_sent_before_its_sync(pressure: impl FnOnce(&LogPressure)) -> Option<bool> {
-    let dir = dir_on_disk();
-    let (mut disk, path) = (disk(dir.path()), FilePath::new("values"));
-    disk.steps.measured(Duration::ZERO);
-    pressure(&disk.metrics.pressure);
-    disk.create(path.clone(), 0).unwrap();
-    // A page counts each time that it becomes dirty.
-    let dirty_bytes = || io_counter("write_bytes");
-    let [first, second] = [(); 2].map(|()| {
-        let before = dirty_bytes();
-        let data = vec![7; STORE_WRITE_BACK_BYTES as usize];
-        disk.write(&path, 0, &data).unwrap();
-        Some(dirty_bytes()? - before?)
-    });
-    Some(second? >= first.filter(|bytes| *bytes > 0)? / 2)
-}
-
-#[test]
-fn a_file_of_the_store_is_on_its_way_to_the_disk_before_its_sync() {
-    assert_ne!(is_sent_before_its_sync(|_| ()), Some(false));
-}
-
-#[test]
-fn a_file_of_the_store_waits_for_its_sync_while_the_log_is_slow() {
-    let hour = Duration::from_secs(3_600);
-    let slow = |pressure: &LogPressure| pressure.synced(Instant::now() + hour, hour);
-    // Another process may sync the file system at any time.
-    assert!((0..5).any(|_| is_sent_before_its_sync(slow) != Some(true)));
 }
 
 #[test]

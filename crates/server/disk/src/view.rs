@@ -82,7 +82,8 @@ impl DiskView for RealDisk {
 
     fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
         let full = self.roots.locate(path);
-        let file = with_retries("open", path, || open_without_access_times(&full))?.into();
+        let file = with_retries("open", path, || open_without_access_times(&full))?;
+        let file = ClosedLater::paced(file, &self.pacer);
         Ok(Arc::new(OpenFile {
             path: path.clone(),
             file,

@@ -7,6 +7,7 @@
 
 use crate::forward::OnNewLeader;
 use crate::node::Node;
+use crate::snapshot::paced;
 use bytes::Bytes;
 use std::fs::File;
 use std::io;
@@ -300,15 +301,15 @@ impl Node {
             }),
         };
         let (sender, pieces) = mpsc::channel(limits::SNAPSHOT_STEPS_WAITING_MAX);
-        let disk = Arc::clone(&self.metrics().disk);
+        let pacer = self.pacer().clone();
         let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {
             Form::Entries => {
                 let entries = EntryStream::new(*export);
-                send_all(disk.pressure.paced(entries), &sender, begun);
+                send_all(paced(entries, &pacer), &sender, begun);
             }
             Form::File => match SnapshotFile::plan(*export) {
-                Ok(file) => send_all(disk.pressure.paced(file), &sender, begun),
+                Ok(file) => send_all(paced(file, &pacer), &sender, begun),
                 Err(error) => send_all(std::iter::once(Err(error)), &sender, begun),
             },
         })?;

@@ -19,7 +19,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, Revision, limits};
 use tenet_datadir::DataDir;
-use tenet_disk::Roots;
+use tenet_disk::{Pacer, Roots};
 use tenet_member::{
     ApplyInput, AuthInfo, Frontend, Input, Lessor, Outcome, Progress, Receiver, Tokens,
     WatchCounts, WatchHub, Write,
@@ -60,6 +60,7 @@ struct Inner {
     quota_bytes_shown: i64,
     receiver: Receiver,
     directory: DataDir,
+    pacer: Pacer,
     preload_bytes: u64,
     strict_reconfiguration: bool,
     election_timeout: Duration,
@@ -316,6 +317,10 @@ impl Node {
 
     pub(crate) fn receiver(&self) -> &Receiver {
         &self.0.receiver
+    }
+
+    pub(crate) fn pacer(&self) -> &Pacer {
+        &self.0.pacer
     }
 
     pub(crate) fn roots(&self) -> &Roots {

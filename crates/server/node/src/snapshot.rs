@@ -74,7 +74,7 @@ impl Node {
             match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
-                    let file = node.metrics().disk.pressure.paced_backup(file);
+                    let file = paced(file, node.pacer());
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
                         node.metrics().snapshots.record(began.elapsed());
                         *node.metrics().last_snapshot.lock() = Instant::now();
@@ -93,6 +93,14 @@ impl Node {
             ended: false,
         })
     }
+}
+
+/// Pays for each piece of a snapshot, and rests as the budget of background work says.
+pub(crate) fn paced<E>(
+    pieces: impl Iterator<Item = Result<Bytes, E>>,
+    pacer: &tenet_disk::Pacer,
+) -> impl Iterator<Item = Result<Bytes, E>> {
+    pieces.inspect(|piece| pacer.spend(piece.as_ref().map_or(0, |bytes| bytes.len() as u64)))
 }
 
 /// Generates the file and sends it with its checksum. Stops if the receiver is gone or takes

@@ -11,7 +11,6 @@ use tenet_base::counters::Counter;
 use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};
 use tenet_proto::etcdserverpb::{AlarmRequest, AlarmType, InternalRaftRequest, alarm_request};
 use tenet_proto::nested::first_key;
-use tenet_proto::prost::Message as _;
 use tenet_proto::{ApiError, Code};
 use tenet_runtime::Answered;
 use tenet_state::{Response, needs_records};
@@ -57,9 +56,6 @@ impl Node {
             }
             if needs_records(&prepared.request) {
                 prepared = Box::pin(self.read_needed(prepared)).await?;
-            }
-            if self.mailboxes().store_lag.holds_clients() {
-                Box::pin(self.await_store(&prepared.request)).await;
             }
             let again = match self.propose(prepared).await {
                 Ok((Outcome::Outdated(data), _)) => Box::pin(self.propose_again(data, who)),
@@ -111,15 +107,6 @@ impl Node {
         let compacted = self.until(|now| !now.is_compacting());
         let _ = tokio::time::timeout(2 * self.election_timeout(), compacted).await;
         Ok(())
-    }
-
-    /// Delays a write of values while the store is far behind.
-    async fn await_store(&self, request: &InternalRaftRequest) {
-        if request.put.is_some() || request.txn.is_some() {
-            self.metrics().delayed_writes.add(1);
-            let lag = &self.mailboxes().store_lag;
-            lag.admit_request(request.encoded_len() as u64).await;
-        }
     }
 
     /// Proposes at once, not at the first poll.

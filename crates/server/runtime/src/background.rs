@@ -1,7 +1,7 @@
 //! Threads for long work that no write or read waits for. They get less CPU time than the others.
 //!
 //! These are the keeper, the threads that send or receive snapshots, and the preload. The priority
-//! only shares the CPU; `disk/pressure.rs` shares the disk.
+//! only shares the CPU; the [`Budget`](tenet_member::Budget) shares the disk.
 
 use rustix::process::nice;
 use tenet_proto::ApiError;

@@ -18,7 +18,6 @@ mod metrics;
 mod router;
 mod start;
 mod steps;
-mod store_lag;
 mod store_thread;
 mod sync;
 mod threads;

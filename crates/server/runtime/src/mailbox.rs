@@ -31,10 +31,13 @@ impl<T> Mailbox<T> {
         self.push_all([message]);
     }
 
-    /// Queues messages and wakes the receiver if it sleeps.
+    /// Queues messages, and wakes the receiver if it sleeps and there are any.
     pub(crate) fn push_all(&self, messages: impl IntoIterator<Item = T>) {
-        self.enqueue(messages);
-        self.wake();
+        let mut messages = messages.into_iter().peekable();
+        if messages.peek().is_some() {
+            self.enqueue(messages);
+            self.wake();
+        }
     }
 
     /// Queues a message. Wakes the receiver only if `will_wake`, called after the push, returns

@@ -3,14 +3,13 @@
 use crate::late_wake::LateWake;
 use crate::mailbox::Mailbox;
 use crate::router::RouterMailbox;
-use crate::store_lag::StoreLag;
 use crate::waiter::TaskWaiter;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tenet_base::{Revision, limits};
-use tenet_member::{ApplyInput, Input, LogInput, StoreJob};
+use tenet_member::{ApplyInput, Input, KeeperInput, LogInput};
 use tenet_proto::raftpb::Message;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -34,23 +33,14 @@ pub(crate) enum Mail<T> {
     Stop,
 }
 
-/// The messages to the keeper's thread.
-pub(crate) enum StoreInput {
-    Job(Box<StoreJob>),
-    /// The log writer has run out of disk space.
-    NoSpace,
-}
-
 /// The mailboxes of a member, and what its threads share beside them.
 pub struct Mailboxes {
     pub(crate) consensus: Arc<Mailbox<Input<TaskWaiter>>>,
     pub(crate) late_wake: Arc<LateWake<Input<TaskWaiter>>>,
     pub(crate) log: Mailbox<Mail<LogInput>>,
     pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
-    pub(crate) store: Mailbox<Mail<StoreInput>>,
+    pub(crate) store: Mailbox<Mail<KeeperInput>>,
     pub(crate) router: Arc<RouterMailbox>,
-    /// x
-    pub store_lag: StoreLag,
     /// The log writer is busy, and its completion will wake the consensus thread.
     pub(crate) syncing: AtomicBool,
     outlet: OnceLock<Arc<dyn Outlet>>,
@@ -75,7 +65,6 @@ impl Mailboxes {
             applier: Mailbox::new(),
             store: Mailbox::new(),
             router: RouterMailbox::new(),
-            store_lag: StoreLag::default(),
             syncing: AtomicBool::new(false),
             outlet: OnceLock::new(),
             peer_bytes: AtomicUsize::new(0),

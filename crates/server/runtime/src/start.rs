@@ -4,16 +4,16 @@ use crate::clock::SystemClock;
 use crate::mailboxes::Mailboxes;
 use crate::metrics::Metrics;
 use crate::router::run_router;
-use crate::store_thread::{StoreThread, run_keeper};
+use crate::store_thread::run_keeper;
 use crate::threads::{LeaseTime, run_applier, run_consensus, run_log_writer};
 use crate::waiter::TaskWaiter;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
-use tenet_disk::RealDisk;
-use tenet_member::{Applier, Consensus, Keeper, Lessor, LogWriter, Progress, WatchHub};
+use std::time::Duration;
+use tenet_disk::{Pacer, RealDisk};
+use tenet_member::{Applier, Consensus, Keeper, Lessor, LogWriter, WatchHub};
 
 /// The actors of a member, and what their threads need.
 #[allow(missing_docs)]
@@ -26,8 +26,7 @@ pub struct Actors {
     pub store_disk: RealDisk,
     pub watches: WatchHub,
     pub lessor: Arc<Lessor<TaskWaiter>>,
-    pub progress: Arc<Progress>,
-    pub catchup_entries: u64,
+    pub pacer: Pacer,
     /// The heartbeat interval.
     pub tick: Duration,
     /// A batch that takes longer to apply is logged.
@@ -65,24 +64,20 @@ impl Threads {
         threads.spawn("consensus", move |to, metrics| {
             run_consensus(actors.consensus, to, metrics, actors.tick, &time);
         })?;
-        threads.spawn("log", move |to, metrics| {
-            run_log_writer(actors.log_writer, actors.log_disk, to, metrics);
+        threads.spawn("log", move |to, _| {
+            run_log_writer(actors.log_writer, actors.log_disk, to);
         })?;
         threads.spawn("applier", move |to, metrics| {
             run_applier(actors.applier, to, metrics, actors.slow_apply);
         })?;
         threads.spawn("store", move |mailboxes, metrics| {
-            run_keeper(StoreThread {
-                keeper: actors.keeper,
-                disk: actors.store_disk,
+            run_keeper(
+                actors.keeper,
+                actors.store_disk,
+                &actors.pacer,
                 mailboxes,
-                progress: &actors.progress,
                 metrics,
-                catchup_entries: actors.catchup_entries,
-                next_space_check: Instant::now(),
-                space_unknown: false,
-                out_of_space: false,
-            });
+            );
         })?;
         threads.spawn("router", move |to, _| {
             run_router(&actors.watches, &to.router)

@@ -9,7 +9,7 @@ use crate::clock::SystemClock;
 use crate::fatal;
 use crate::hand_over::hand_over;
 use crate::held_commits::HeldCommits;
-use crate::mailboxes::{Mail, Mailboxes, StoreInput, unpack};
+use crate::mailboxes::{Mail, Mailboxes, unpack};
 use crate::metrics::Metrics;
 use crate::steps;
 use crate::waiter::TaskWaiter;
@@ -20,8 +20,8 @@ use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, limits};
 use tenet_disk::RealDisk;
 use tenet_member::{
-    Applier, ApplyInput, ApplyOutputs, Consensus, Input, Lessor, LogInput, LogOutputs, LogWriter,
-    Notice, Outputs, Waiter,
+    Applier, ApplyInput, ApplyOutputs, Consensus, Input, KeeperInput, Lessor, LogInput, LogOutputs,
+    LogWriter, Notice, Outputs, Waiter,
 };
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::Entry;
@@ -142,6 +142,9 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             why,
         );
     }
+    if out.delayed > 0 {
+        metrics.delayed_writes.add(out.delayed);
+    }
     let applies = out.take_applies();
     if !out.appends.is_empty() {
         let entries: usize = out.appends.iter().map(|some| some.entries.len()).sum();
@@ -236,6 +239,11 @@ fn log_notice(notice: &Notice) {
             "applying is far behind the log, so this member takes no more entries from its peers; \
              check its CPU and its earlier errors, or write less"
         ),
+        Notice::StoreFarBehind { unflushed_bytes } => tracing::warn!(
+            "unflushed-bytes" = unflushed_bytes,
+            "delaying writes, since the store is far behind the WAL; check the disk of \
+             --data-dir and the CPU, or write less"
+        ),
         Notice::DiskAnswers => tracing::info!("WAL writes resumed"),
         Notice::ReadIndexRetried => {
             tracing::warn!("waiting for ReadIndex response took too long, retrying");
@@ -243,23 +251,12 @@ fn log_notice(notice: &Notice) {
     }
 }
 
-pub(crate) fn run_log_writer(
-    mut actor: LogWriter,
-    disk: RealDisk,
-    mailboxes: &Mailboxes,
-    metrics: &Metrics,
-) {
+pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &Mailboxes) {
     let mut disk = disk.for_appends();
     let (mut mail, mut inputs) = (Vec::new(), Vec::new());
     loop {
         mailboxes.log.receive(&mut mail, None);
         let stop = unpack(&mut mail, &mut inputs);
-        if mailboxes
-            .store_lag
-            .admit_entries(inputs.iter().map(entry_bytes).sum())
-        {
-            metrics.delayed_writes.add(1);
-        }
         let mut out = LogOutputs::default();
         actor.handle(&mut inputs, &mut disk, &mut out);
         // `submit` blocks, so the completions are there already.
@@ -285,20 +282,13 @@ pub(crate) fn run_log_writer(
     }
 }
 
-fn entry_bytes(input: &LogInput) -> u64 {
-    match input {
-        LogInput::Append(some) => some.entries.iter().map(|one| one.data.len() as u64).sum(),
-        _ => 0,
-    }
-}
-
 fn report_durable(out: &mut LogOutputs, mailboxes: &Mailboxes) {
     if let Some(error) = &out.fatal {
         fatal::exit("failed to write the WAL", error);
     }
     if std::mem::take(&mut out.no_space) {
         tracing::warn!("no disk space for the next WAL segment; writes wait until there is");
-        mailboxes.store.push(Mail::Message(StoreInput::NoSpace));
+        mailboxes.store.push(Mail::Message(KeeperInput::NoSpace));
     }
     if out.done > 0 {
         mailboxes
@@ -382,7 +372,7 @@ pub(crate) fn run_applier(
         if let Some(job) = job {
             mailboxes
                 .store
-                .push(Mail::Message(StoreInput::Job(Box::new(job))));
+                .push(Mail::Message(KeeperInput::Job(Box::new(job))));
         }
         if stop {
             mailboxes.applier.close();

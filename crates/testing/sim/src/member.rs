@@ -16,10 +16,10 @@ use tenet_base::disk::{
 use tenet_base::memory_drafts::MemoryDrafts;
 use tenet_base::{LeaseId, MemberId, Revision, Rng, Term};
 use tenet_member::{
-    Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Change, Consensus, Frontend,
-    Input, JobResult, Keeper, KeeperError, Lessor, LogInput, LogOutputs, LogWriter, Notice,
-    Options, Outcome, Outputs, Proposal, Receiver, Remaining, Renewal, StoreJob, TakeInError,
-    Waiter, WatchHub, Witness, Write, boot,
+    Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Budget, Change, CompletedJob,
+    Consensus, Frontend, Input, Keeper, KeeperInput, KeeperOutputs, Lessor, LogInput, LogOutputs,
+    LogWriter, Notice, Options, Outcome, Outputs, Proposal, Receiver, Remaining, Renewal,
+    TakeInError, Waiter, WatchHub, Witness, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChange, Message, Snapshot, SnapshotMetadata};
@@ -134,7 +134,12 @@ pub struct SimMember {
     to_consensus: Vec<Input<Client>>,
     to_log: Vec<LogInput>,
     to_applier: Vec<ApplyInput<Client>>,
-    to_keeper: Vec<StoreJob>,
+    to_keeper: Vec<KeeperInput>,
+    budget: Arc<Budget>,
+    /// When the log writer last submitted something.
+    submitted_ms: u64,
+    /// Numbers of writes that were delayed for the store, and of rests of the keeper.
+    throttled: (u64, u64),
     to_router: Arc<Woken>,
     /// Number of completed flushes and rewrites.
     kept: (u64, u64),
@@ -196,10 +201,10 @@ impl SimMember {
     ) -> Result<Self, StartError> {
         let mut booted: Booted<Client> = boot(disk, options)?;
         disk.submit(Token(u64::MAX), std::mem::take(&mut booted.prepare));
-        Ok(Self::assemble(booted, options.tick_ms, answers))
+        Ok(Self::assemble(booted, options, answers))
     }
 
-    fn assemble(booted: Booted<Client>, tick_ms: u64, answers: ClientResults) -> Self {
+    fn assemble(booted: Booted<Client>, options: &Options, answers: ClientResults) -> Self {
         let Booted {
             consensus,
             log_writer,
@@ -226,6 +231,9 @@ impl SimMember {
             to_log: Vec::new(),
             to_applier: Vec::new(),
             to_keeper: Vec::new(),
+            budget: Arc::clone(&options.budget),
+            submitted_ms: 0,
+            throttled: (0, 0),
             to_router,
             kept: (0, 0),
             given_up: 0,
@@ -240,7 +248,7 @@ impl SimMember {
             installed: 0,
             led: Vec::new(),
             lessor,
-            tick_ms,
+            tick_ms: options.tick_ms,
             now_ms: 0,
             answers,
             ended: None,
@@ -445,14 +453,9 @@ impl SimMember {
     /// Checks the disk space and reports it to the actors.
     pub fn check_space(&mut self, disk: &mut SimDisk) {
         let mut share = ActorDisk { disk, owner: STORE };
-        match self.keeper.check_space(&mut share) {
-            Ok(report) => {
-                self.to_applier.push(ApplyInput::Space(report));
-                self.to_log.push(LogInput::Space {
-                    low: report.low,
-                    segment_parts: report.segment_parts,
-                });
-            }
+        let mut out = KeeperOutputs::default();
+        match self.keeper.check_space(&mut share, &mut out) {
+            Ok(_) => self.kept(out),
             Err(error) => self.end(&error),
         }
     }
@@ -469,7 +472,7 @@ impl SimMember {
             !self.to_log.is_empty(),
             (!self.to_applier.is_empty() || self.maintenance_left)
                 && self.busy_until_ms <= self.now_ms,
-            !self.to_keeper.is_empty(),
+            self.keeper_has_work(),
             self.to_router.0.load(Ordering::Relaxed),
             disk.works(),
         ];
@@ -508,7 +511,7 @@ impl SimMember {
                 self.run_log_writer(disk);
             } else if !self.to_applier.is_empty() || self.maintenance_left {
                 self.run_applier();
-            } else if !self.to_keeper.is_empty() {
+            } else if self.keeper_has_work() {
                 self.run_keeper(disk);
             } else if self.to_router.0.load(Ordering::Relaxed) {
                 self.run_router();
@@ -527,47 +530,42 @@ impl SimMember {
             result,
         };
         if owner == LOG {
+            let took_ms = self.now_ms - self.submitted_ms;
+            self.budget.synced(1_000 * self.now_ms, 1_000 * took_ms);
             self.to_log.push(LogInput::Completed(completion));
             return;
         }
-        let mut share = ActorDisk { disk, owner: STORE };
-        let kept = self.keeper.completed(completion, &mut share);
-        self.kept(kept);
+        self.to_keeper.push(KeeperInput::Completed(completion));
+        self.run_keeper(disk);
     }
 
-    fn kept(&mut self, kept: Result<Option<JobResult>, KeeperError>) {
-        match kept {
-            Ok(None) => {}
-            Ok(Some(JobResult::Scrubbed(found))) => {
-                self.scrubbed.0 += found.bytes;
-                self.scrubbed.1.extend(found.damage.clone());
-                self.to_applier.push(ApplyInput::Scrubbed(found));
-            }
-            Ok(Some(JobResult::Abandoned(why))) => {
-                self.given_up += 1;
-                self.to_applier.push(ApplyInput::JobAbandoned(why));
-            }
-            Ok(Some(JobResult::Done {
-                position,
-                received,
-                done,
-            })) => {
-                match position.as_ref().or(received.as_ref()) {
-                    Some(_) => self.kept.0 += 1,
-                    None => self.kept.1 += 1,
-                }
-                self.to_consensus.extend(received.map(Input::Stored));
-                if let Some(position) = position {
-                    let release_through = position.index;
-                    self.to_log.push(LogInput::Truncate {
-                        position,
-                        release_through,
-                    });
-                }
-                self.to_applier.push(ApplyInput::JobDone(*done));
-            }
-            Err(error) => self.end(&error),
+    fn keeper_has_work(&self) -> bool {
+        let resumes = self.keeper.resumes_us();
+        !self.to_keeper.is_empty() || resumes.is_some_and(|us| us <= 1_000 * self.now_ms)
+    }
+
+    fn kept(&mut self, out: KeeperOutputs<Client>) {
+        if let Some(error) = &out.fatal {
+            return self.end(error);
         }
+        match out.completed {
+            Some(CompletedJob::Rewrite { .. }) => self.kept.1 += 1,
+            Some(_) => self.kept.0 += 1,
+            None => {}
+        }
+        for input in &out.applier {
+            match input {
+                ApplyInput::Scrubbed(found) => {
+                    self.scrubbed.0 += found.bytes;
+                    self.scrubbed.1.extend(found.damage.clone());
+                }
+                ApplyInput::JobAbandoned(_) => self.given_up += 1,
+                _ => {}
+            }
+        }
+        self.to_consensus.extend(out.consensus);
+        self.to_log.extend(out.log);
+        self.to_applier.extend(out.applier);
     }
 
     fn run_consensus(&mut self) {
@@ -580,6 +578,7 @@ impl SimMember {
         for (waiter, result) in out.answers.drain(..) {
             waiter.complete(result);
         }
+        self.throttled.0 += out.delayed;
         let applies = out.take_applies();
         self.to_log
             .extend(out.appends.into_iter().map(LogInput::Append));
@@ -601,13 +600,15 @@ impl SimMember {
     }
 
     fn run_log_writer(&mut self, disk: &mut SimDisk) {
-        let mut out = LogOutputs::default();
+        let (mut out, was_busy) = (LogOutputs::default(), self.log_writer.is_busy());
         let mut share = ActorDisk { disk, owner: LOG };
         self.log_writer
             .handle(&mut self.to_log, &mut share, &mut out);
+        if !was_busy || out.done > 0 {
+            self.submitted_ms = self.now_ms;
+        }
         if out.no_space {
-            let mut share = ActorDisk { disk, owner: STORE };
-            self.keeper.ran_out(&mut share);
+            self.to_keeper.push(KeeperInput::NoSpace);
         }
         if let Some(error) = &out.fatal {
             self.end(error);
@@ -631,7 +632,8 @@ impl SimMember {
         let installed = |input: &&Input<Client>| matches!(input, Input::Installed(_));
         self.installed += out.inputs.iter().filter(installed).count() as u64;
         self.to_consensus.extend(out.inputs);
-        self.to_keeper.extend(out.job);
+        self.to_keeper
+            .extend(out.job.map(|job| KeeperInput::Job(Box::new(job))));
         self.maintenance_left = out.work_left;
         self.due_compaction = out.due_compaction.or(self.due_compaction);
     }
@@ -648,10 +650,16 @@ impl SimMember {
 
     fn run_keeper(&mut self, disk: &mut SimDisk) {
         let mut share = ActorDisk { disk, owner: STORE };
-        for job in std::mem::take(&mut self.to_keeper) {
-            let kept = self.keeper.start(job, &mut share);
-            self.kept(kept);
-        }
+        let (mut out, now_us) = (KeeperOutputs::default(), 1_000 * self.now_ms);
+        self.keeper
+            .handle(&mut self.to_keeper, now_us, &mut share, &mut out);
+        self.throttled.1 += u64::from(self.keeper.resumes_us().is_some());
+        self.kept(out);
+    }
+
+    /// Numbers of writes that were delayed for the store, and of rests of the keeper.
+    pub fn throttled(&self) -> (u64, u64) {
+        self.throttled
     }
 
     fn end(&mut self, why: &dyn std::fmt::Display) {

@@ -10,54 +10,62 @@
 //! configuration change nothing is applied until the core has returned the new configuration, so
 //! that a flush never combines a state with the wrong configuration.
 
-mod background;
+mod alarms;
+mod compactions;
 mod effects;
 mod prefetch;
 mod reads;
+mod schedule;
 
 use crate::apply_messages::{ApplyInput, ApplyOutputs, StopReason};
 use crate::awaited::AwaitedProposals;
+use crate::budget::Budget;
 use crate::founding::FOUNDING_TERM;
+use crate::identity::RequestIds;
 use crate::installation::Installation;
-use crate::lease::Lessor;
-use crate::messages::{Committed, Input};
+use crate::messages::{Committed, Input, JobNews};
 use crate::own_proposals::OwnProposals;
-use crate::pace::Pace;
 use crate::progress::{Permit, Progress};
 use crate::proposal::Local;
 use crate::space::SpaceReport;
-use crate::tokens::Tokens;
+use crate::store_jobs::{Abandoned, StoreJob};
 use crate::unread::UnreadValues;
 use crate::v2_store;
 use crate::waiter::{Completions, Outcome, Waiter};
-use crate::watch::WatchHub;
+use alarms::Alarms;
 use bytes::Bytes;
+use compactions::Compactions;
+pub(crate) use effects::Effects;
 use reads::WaitingReads;
+use schedule::Schedule;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tenet_base::cache_lines::prefetch_spare;
-use tenet_base::{Index, LeaseId, Term, limits};
+use tenet_base::{Index, LeaseId, MemberId, Term, limits};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::{AlarmType, InternalRaftRequest};
+use tenet_proto::etcdserverpb::InternalRaftRequest;
 use tenet_proto::nested::decode_entry;
 use tenet_proto::prost;
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
-use tenet_state::{Auth, Authorized, Fatal, Response, State};
+use tenet_state::{Authorized, Fatal, Response, State};
 
 /// Most entries applied between two publications.
 const PUBLISH_ENTRIES: usize = 512;
 
 /// The options of the applier.
-#[derive(Clone, Copy, Debug)]
-pub struct ApplierOptions {
+#[derive(Debug)]
+pub(crate) struct ApplierOptions {
+    pub(crate) member: MemberId,
+    pub(crate) ids: Arc<RequestIds>,
+    pub(crate) budget: Arc<Budget>,
     /// Entries applied between two flushes, besides the limit on bytes
     /// ([`limits::STORE_FLUSH_BYTES`]).
-    pub flush_entries: u64,
+    pub(crate) flush_entries: u64,
     /// Timeout of a request.
-    pub request_ms: u64,
+    pub(crate) request_ms: u64,
 }
 
 /// The applier actor.
@@ -65,13 +73,6 @@ pub struct ApplierOptions {
 pub struct Applier<W> {
     state: State,
     progress: Arc<Progress>,
-    watches: WatchHub,
-    own_proposals: OwnProposals,
-    lessor: Arc<Lessor<W>>,
-    tokens: Arc<Tokens>,
-    /// The users and roles that the watches were checked with last.
-    auth: Arc<Auth>,
-    flush_entries: u64,
     applied: Index,
     /// Committed entries that are not applied yet, with their local proposals.
     backlog: VecDeque<(Entry, Option<Local<W>>)>,
@@ -79,9 +80,9 @@ pub struct Applier<W> {
     unconfigured: bool,
     /// The next entry needs a damaged value, so it cannot be applied. Only a snapshot helps.
     stuck: bool,
-    reads: WaitingReads<W>,
-    /// The snapshot that is being installed.
-    installation: Installation,
+    failed: bool,
+    /// Bytes of entries applied since the last urgent report to the consensus actor.
+    unreported_bytes: u64,
     /// Results to be returned after the next publication.
     completions: Completions<W>,
     /// Whether any of them has placeholders.
@@ -90,82 +91,53 @@ pub struct Applier<W> {
     awaited: AwaitedProposals<W>,
     /// Waiters of configuration changes, completed once the core has applied the change, too.
     changed: Vec<(W, Outcome)>,
-    /// Waiters of the lessor that can retry after the next publication.
-    lease_retries: Vec<W>,
     lease_keys: Vec<(LeaseId, W)>,
     exports: Vec<W>,
-    /// Waiters for the end of background work, each with a deadline at which it gets its result
-    /// regardless.
-    settled: Vec<(W, Outcome, u64)>,
-    pace: Pace,
-    /// Damaged values were found, and the CORRUPT alarm is not raised yet.
-    damaged: bool,
-    /// A revoke was applied since the last publication.
-    revoked: bool,
-    /// The applied index at the last flush.
-    flushed: Index,
-    /// Bytes of entries applied since then.
-    log_bytes: u64,
-    /// `flushed` and `log_bytes` of the flush before, restored if the current one is abandoned.
-    before: (Index, u64),
-    /// A job was abandoned: none is started before the next report of disk space.
-    jobs_wait: bool,
-    /// Rewrites that may still go before the next flush.
-    rewrites_ahead: u64,
-    /// Entries of the index that this batch has added, as far as they count for compactions.
-    new_entries: u64,
-    /// Bytes of entries applied since the last urgent report to the consensus actor.
-    unreported_bytes: u64,
-    failed: bool,
+    reads: WaitingReads<W>,
+    effects: Effects<W>,
+    own_proposals: OwnProposals,
+    alarms: Alarms,
+    compactions: Compactions<W>,
+    schedule: Schedule,
+    budget: Arc<Budget>,
+    /// The snapshot that is being installed.
+    installation: Installation,
 }
 
 impl<W: Waiter> Applier<W> {
     /// Creates the actor for a recovered state.
-    pub fn new(
+    pub(crate) fn new(
         state: State,
         progress: Arc<Progress>,
-        watches: WatchHub,
+        effects: Effects<W>,
         own_proposals: OwnProposals,
-        lessor: Arc<Lessor<W>>,
-        tokens: Arc<Tokens>,
         options: ApplierOptions,
     ) -> Self {
         let applied = state.applied().0;
         progress.set_applied(applied);
         Applier {
-            auth: Arc::clone(&state.views().load().cluster.auth),
             state,
             progress,
-            watches,
-            own_proposals,
-            lessor,
-            tokens,
-            flush_entries: options.flush_entries,
             applied,
             backlog: VecDeque::new(),
             unconfigured: false,
             stuck: false,
-            reads: WaitingReads::new(options.request_ms),
-            installation: Installation::default(),
+            failed: false,
+            unreported_bytes: 0,
             completions: Completions::default(),
             has_unread: false,
             awaited: AwaitedProposals::new(options.request_ms),
             changed: Vec::new(),
-            lease_retries: Vec::new(),
             lease_keys: Vec::new(),
             exports: Vec::new(),
-            settled: Vec::new(),
-            pace: Pace::new(applied.get()),
-            damaged: false,
-            revoked: false,
-            flushed: applied,
-            log_bytes: 0,
-            before: (applied, 0),
-            jobs_wait: false,
-            rewrites_ahead: 0,
-            new_entries: 0,
-            unreported_bytes: 0,
-            failed: false,
+            reads: WaitingReads::new(options.request_ms),
+            effects,
+            own_proposals,
+            alarms: Alarms::new(options.member, options.ids),
+            compactions: Compactions::new(applied),
+            schedule: Schedule::new(options.flush_entries, applied),
+            budget: options.budget,
+            installation: Installation::default(),
         }
     }
 
@@ -192,16 +164,27 @@ impl<W: Waiter> Applier<W> {
                 ApplyInput::Export(waiter) => self.exports.push(waiter),
                 ApplyInput::LeaseKeys(id, waiter) => self.lease_keys.push((id, waiter)),
                 ApplyInput::LeaseRights(leases, who, access, waiter) => {
-                    let checked = self.check_lease_rights(leases.as_deref(), &who, access);
+                    let checked = self.effects.check_lease_rights(
+                        &self.state,
+                        leases.as_deref(),
+                        &who,
+                        access,
+                    );
                     waiter.complete(checked.map(|()| Outcome::Permitted));
                 }
                 ApplyInput::Settle(waiter) => self.settle(waiter, Outcome::Settled),
-                ApplyInput::JobDone(done) => match self.installation.job_done() {
-                    Some(state) => state.finished(done),
-                    None => self.state.finished(done),
-                },
+                ApplyInput::JobDone(done, snapshot) => {
+                    let state = self.installation.job_done().unwrap_or(&mut self.state);
+                    state.finished(done);
+                    out.inputs.extend(snapshot.map(Input::Stored));
+                }
                 ApplyInput::JobAbandoned(why) => self.job_abandoned(&why),
-                ApplyInput::Scrubbed(found) => self.scrubbed(&found, out),
+                ApplyInput::Scrubbed(found) => {
+                    if self.state.scrubbed(&found) {
+                        self.found_damage(out);
+                    }
+                }
+                ApplyInput::DamageSeen => self.found_damage(out),
                 ApplyInput::Space(report) => self.space(report, out),
                 ApplyInput::Idle => {}
                 ApplyInput::Time(now_ms) => self.time(now_ms, out),
@@ -220,14 +203,71 @@ impl<W: Waiter> Applier<W> {
         self.release_reads();
         self.answer_lease_keys();
         self.export();
-        self.maintain(out);
+        let hurries = self.hurries();
+        self.compactions.step(&mut self.state, hurries, out);
         out.job = self.next_job();
         out.work_left = self.state.compaction_pending();
         self.progress.set_compacting(out.work_left);
-        self.answer_settled(out.work_left);
-        if out.job.is_some() {
-            self.set_pace();
+        if self.compactions.is_awaited() {
+            let is_done = !out.work_left && !self.state.store().has_garbage();
+            self.compactions
+                .answer(is_done || self.schedule.waits_for_space);
+            self.state.set_hurry(self.hurries());
         }
+        if out.job.is_some() {
+            out.inputs.push(Input::Job(JobNews::Begun));
+            self.report_backlog();
+        }
+    }
+
+    /// Completes `waiter` when the space of compacted revisions is free, or a lack of disk space stops
+    /// that work.
+    fn settle(&mut self, waiter: W, outcome: Outcome) {
+        self.compactions.wait(waiter, outcome);
+        self.state.set_hurry(true);
+    }
+
+    /// Whether a client waits for the end of background work, or disk space is low.
+    fn hurries(&self) -> bool {
+        self.compactions.is_awaited() || self.progress.is_space_low()
+    }
+
+    fn report_backlog(&self) {
+        self.budget
+            .set_backlog(self.schedule.backlog(&self.state, self.hurries()));
+    }
+
+    /// Whether the keeper can take a job. A flush needs the configuration of its state.
+    fn keeper_is_free(&self) -> bool {
+        !self.state.store().is_busy() && !self.unconfigured && !self.schedule.waits_for_space
+    }
+
+    fn next_job(&mut self) -> Option<StoreJob> {
+        match (self.keeper_is_free(), self.installation.is_under_way()) {
+            (false, _) => None,
+            (true, true) => self.installation.next_job(&self.state),
+            (true, false) => self
+                .schedule
+                .next_job(&mut self.state, self.compactions.now_ms),
+        }
+    }
+
+    /// A last flush before the process exits, which shortens the next start. `None` if there is
+    /// nothing to flush or the keeper is busy.
+    pub fn last_flush(&mut self) -> Option<StoreJob> {
+        let may_flush = self.keeper_is_free() && !self.failed && !self.installation.is_under_way();
+        may_flush.then(|| self.schedule.last_flush(&mut self.state))?
+    }
+
+    fn job_abandoned(&mut self, why: &Abandoned) {
+        self.schedule.waits_for_space = true;
+        if let Some(state) = self.installation.job_abandoned() {
+            return state.given_up();
+        }
+        self.state.given_up();
+        // A rewrite reads live records only, so an unreadable one is a loss of data.
+        self.alarms.damaged |= matches!(why, Abandoned::Unreadable(_));
+        self.schedule.abandoned();
     }
 
     fn configured(&mut self, state: ConfState) {
@@ -250,8 +290,7 @@ impl<W: Waiter> Applier<W> {
 
     fn time(&mut self, now_ms: u64, out: &mut ApplyOutputs<W>) {
         self.state.expire_buffers(now_ms);
-        self.watches.tick(now_ms);
-        self.tokens.tick(now_ms);
+        self.effects.tick(now_ms);
         self.reads.expire(now_ms);
         for late in self.awaited.expire(now_ms) {
             late.waiter.complete(Err(ApiError::Timeout));
@@ -261,8 +300,8 @@ impl<W: Waiter> Applier<W> {
         }
         self.progress
             .set_store_bytes(self.state.store().file_size().live_bytes);
-        self.pace.tick(now_ms, self.applied.get());
-        self.set_pace();
+        self.compactions.tick(now_ms, self.applied);
+        self.report_backlog();
         // The others take a member that has published its attributes for one that has run (see
         // `newcomer`). So it publishes them only after it has applied an entry of a later term,
         // which is durable in its log and survives a loss of power.
@@ -271,7 +310,7 @@ impl<W: Waiter> Applier<W> {
             self.own_proposals
                 .publish_in_time(now_ms, &self.progress, inputs);
         }
-        self.own_proposals.check_quota(now_ms, &self.state, inputs);
+        self.alarms.check_quota(now_ms, &self.state, inputs);
         let due = self
             .own_proposals
             .due_compaction(now_ms, &self.state, &self.progress);
@@ -280,26 +319,18 @@ impl<W: Waiter> Applier<W> {
     }
 
     fn space(&mut self, report: SpaceReport, out: &mut ApplyOutputs<W>) {
-        self.jobs_wait = false;
+        self.schedule.waits_for_space = false;
         self.state.set_free_bytes(report.free_bytes);
         self.state.set_hurry(self.hurries());
-        if report.low && !self.state.has_alarm(AlarmType::Nospace) {
-            self.own_proposals
-                .raise(AlarmType::Nospace, &mut out.inputs);
-        }
-        self.raise_corrupt_alarm(out);
+        self.alarms.damaged |= self.progress.take_damage_seen();
+        self.alarms
+            .check_space(report.low, &self.state, &mut out.inputs);
+        self.alarms.check_damage(&self.state, &mut out.inputs);
     }
 
-    /// Raises the CORRUPT alarm if damaged values were found. It stays until an operator disarms
-    /// it.
-    fn raise_corrupt_alarm(&mut self, out: &mut ApplyOutputs<W>) {
-        self.damaged |= self.progress.take_damage_seen();
-        if self.state.has_alarm(AlarmType::Corrupt) {
-            self.damaged = false;
-        } else if self.damaged {
-            self.own_proposals
-                .raise(AlarmType::Corrupt, &mut out.inputs);
-        }
+    fn found_damage(&mut self, out: &mut ApplyOutputs<W>) {
+        self.alarms.damaged = true;
+        self.alarms.check_damage(&self.state, &mut out.inputs);
     }
 
     fn take(&mut self, committed: Committed<W>) {
@@ -343,7 +374,8 @@ impl<W: Waiter> Applier<W> {
                     return;
                 }
             }
-            self.count_new_entries(added);
+            self.compactions
+                .count(self.state.added_entries().saturating_sub(added));
             self.completions.entries += 1;
             if self.completions.entries == PUBLISH_ENTRIES {
                 self.publish(out);
@@ -359,8 +391,7 @@ impl<W: Waiter> Applier<W> {
         self.progress.set_stuck(true);
         out.stuck = Some(reason);
         out.inputs.push(Input::Stuck);
-        self.damaged = true;
-        self.raise_corrupt_alarm(out);
+        self.found_damage(out);
         self.fail_backlog();
     }
 
@@ -393,7 +424,7 @@ impl<W: Waiter> Applier<W> {
             "entry {index} would be applied, but the log is durable only up to {}",
             self.progress.durable()
         );
-        self.log_bytes += entry.data.len() as u64;
+        self.schedule.applied(entry.data.len());
         self.unreported_bytes += entry.data.len() as u64;
         match EntryType::try_from(entry.entry_type) {
             Ok(EntryType::Normal) if entry.data.is_empty() => self.apply_empty(index, term, out),
@@ -423,7 +454,8 @@ impl<W: Waiter> Applier<W> {
         let decides = self.state.cluster_version().is_none() && self.state.member_count() == 1;
         self.own_proposals
             .term_began(decides, &self.progress, &mut out.inputs);
-        self.lessor.term_began(term, &mut self.lease_retries);
+        self.alarms.term_began();
+        self.effects.term_began(term);
     }
 
     fn apply_request(
@@ -475,18 +507,19 @@ impl<W: Waiter> Applier<W> {
                 return Err(fatal.into());
             }
         };
-        self.own_proposals
-            .applied(request, &self.state, &self.progress, &mut out.inputs);
+        self.own_proposals.applied(request, &self.progress);
+        self.alarms.applied(request, &self.state, &mut out.inputs);
         if applied.wants_alarm {
-            self.own_proposals
+            self.alarms
                 .exceeded_quota(waiter.is_some(), &mut out.inputs);
         }
         // As in etcd, a compaction that was done before counts as a success.
         let succeeded = matches!(applied.result, Ok(_) | Err(ApiError::Compacted));
         out.operations.add(request, succeeded);
-        self.damaged |= applied.damaged.is_some();
-        self.update_lessor(request, &applied.result);
-        self.update_tokens(request, &applied.result);
+        self.alarms.damaged |= applied.damaged.is_some();
+        self.effects
+            .update_lessor(&self.state, request, &applied.result);
+        self.effects.update_tokens(request, &applied.result);
         let physical = request
             .compaction
             .as_ref()
@@ -558,28 +591,21 @@ impl<W: Waiter> Applier<W> {
         // Watches come before the waiters: a client may ask for the progress of its watches right
         // after a write. And before maintenance: they get a view with the revisions that a
         // compaction has superseded.
-        let view = self.state.views().load();
-        self.check_watches(&view.cluster.auth);
-        self.watches.route(view.keys(Authorized::internal()));
+        self.effects.route(&self.state);
         self.progress
             .set_compacting(self.state.compaction_pending());
         self.progress.set_applied(self.applied);
         // Not always: the last holder of a view frees its nodes, which is cheapest here.
         if std::mem::take(&mut self.has_unread) {
             self.completions.unread = Some(Arc::new(UnreadValues {
-                view: Arc::clone(view.keys(Authorized::internal())),
+                view: Arc::clone(self.state.views().load().keys(Authorized::internal())),
                 progress: Arc::clone(&self.progress),
             }));
         }
         std::mem::take(&mut self.completions).complete();
         self.release_reads();
-        self.retry_lease_requests();
         out.inputs.push(Input::Applied(self.applied));
-        if std::mem::take(&mut self.revoked)
-            && let Some(batch) = self.lessor.batch()
-        {
-            out.inputs.push(batch);
-        }
+        out.inputs.extend(self.effects.resume_leases());
         if self.unreported_bytes >= limits::APPLY_BYTES_MAX / 4 {
             self.unreported_bytes = 0;
             out.urgent = true;
@@ -590,12 +616,6 @@ impl<W: Waiter> Applier<W> {
         self.reads.release(self.applied);
         if self.stuck {
             self.reads.fail_all(ApiError::Corrupt);
-        }
-    }
-
-    fn retry_lease_requests(&mut self) {
-        for waiter in self.lease_retries.drain(..) {
-            waiter.complete(Ok(Outcome::Retry));
         }
     }
 
@@ -623,8 +643,8 @@ impl<W: Waiter> Applier<W> {
         self.state = *state;
         self.stuck = false;
         self.progress.set_stuck(false);
-        (self.applied, self.flushed, self.log_bytes) = (index, index, 0);
-        self.before = (index, 0);
+        self.applied = index;
+        self.schedule.replaced(index);
         // The indexes ascend.
         let covered = self
             .backlog
@@ -632,10 +652,7 @@ impl<W: Waiter> Applier<W> {
         for local in self.backlog.drain(..covered).filter_map(|(_, local)| local) {
             local.waiter.complete(Err(ApiError::TimeoutDueToLeaderFail));
         }
-        let view = self.state.views().load();
-        self.check_watches(&view.cluster.auth);
-        self.watches.jump(view.keys(Authorized::internal()));
-        self.lessor.replace(self.state.lease_times());
+        self.effects.replaced(&self.state);
         self.progress.set_applied(index);
         self.progress.set_installing(false);
         out.members_changed = true;

@@ -23,6 +23,7 @@ mod proposals;
 #[cfg(test)]
 mod renewal_tests;
 mod retention;
+mod store_lag;
 #[cfg(test)]
 mod tests;
 mod unfreed;
@@ -30,6 +31,7 @@ mod unfreed;
 use crate::lease::UnappliedLeases;
 use crate::messages::{Committed, Input, Notice, Outputs, Witness};
 use crate::progress::Progress;
+use crate::proposal::Proposal;
 use crate::reads::ReadRounds;
 use crate::waiter::{Outcome, Waiter};
 use acks::Acks;
@@ -39,12 +41,15 @@ use catching_up::CatchingUp;
 use leader_contact::LeaderContact;
 use proposals::Proposals;
 use std::sync::Arc;
+use store_lag::StoreLag;
 use tenet_base::{Index, LeaseId, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
 use tenet_raft::{Config, LogStore as _, MemoryLog, Output, ProposeError, Raft, Role, StepError};
 use tenet_state::State;
 use unfreed::Unfreed;
+
+pub use store_lag::LagLimits;
 
 /// etcd's settings of the core, within the limits of the applier and of the queues to peers.
 pub(crate) fn limited_config(member: MemberId) -> Config {
@@ -53,6 +58,20 @@ pub(crate) fn limited_config(member: MemberId) -> Config {
         max_inflight_bytes: limits::RAFT_INFLIGHT_BYTES_MAX,
         ..Config::new(member)
     }
+}
+
+/// The options of the consensus actor.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ConsensusOptions {
+    pub(crate) tick_ms: u64,
+    /// Timeout of a request.
+    pub(crate) request_ticks: u64,
+    /// Applied entries that are kept for slow followers.
+    pub(crate) catchup_entries: u64,
+    pub(crate) read_id_seed: u64,
+    /// A sole voter campaigns at once.
+    pub(crate) eager: bool,
+    pub(crate) lag: LagLimits,
 }
 
 /// A requested transfer of leadership.
@@ -77,6 +96,7 @@ pub struct Consensus<W> {
     request_ticks: u64,
     tick: u64,
     proposals: Proposals<W>,
+    store_lag: StoreLag<W>,
     contact: LeaderContact,
     transfers: Vec<Transfer<W>>,
     reads: ReadRounds<W>,
@@ -98,39 +118,32 @@ pub struct Consensus<W> {
 }
 
 impl<W: Waiter> Consensus<W> {
-    /// Creates the actor for a core whose applied index is `applied`. Requests time out after
-    /// `request_ticks`.
-    #[expect(
-        clippy::too_many_arguments,
-        reason = "all are needed and none belongs to another"
-    )]
-    pub fn new(
+    /// Creates the actor for a core whose applied index is `applied`.
+    pub(crate) fn new(
         raft: Raft<MemoryLog>,
         conf_state: ConfState,
         progress: Arc<Progress>,
-        request_ticks: u64,
         applied: Index,
-        catchup_entries: u64,
-        read_id_seed: u64,
-        eager: bool,
+        options: ConsensusOptions,
     ) -> Self {
         Consensus {
             contact: LeaderContact::new(raft.election_ticks()),
             raft: raft.with_short_reads(),
             appends: Appends::default(),
             acks: Acks::default(),
-            eager,
+            eager: options.eager,
             progress,
-            request_ticks,
+            request_ticks: options.request_ticks,
             tick: 0,
             proposals: Proposals::new(),
+            store_lag: StoreLag::new(options.lag, options.tick_ms),
             transfers: Vec::new(),
-            reads: ReadRounds::new(read_id_seed),
+            reads: ReadRounds::new(options.read_id_seed),
             unapplied_leases: UnappliedLeases::default(),
             handed_over: applied,
             applied,
             conf_state,
-            catchup_entries,
+            catchup_entries: options.catchup_entries,
             catching_up: CatchingUp::default(),
             unfreed: Unfreed::default(),
             next_warning_tick: 0,
@@ -152,7 +165,7 @@ impl<W: Waiter> Consensus<W> {
     /// Handles a batch of inputs, leaving it empty, and appends the results to `out`.
     pub fn handle(&mut self, inputs: &mut Vec<Input<W>>, out: &mut Outputs<W>) {
         let (applied_before, messages_before) = (self.applied, out.messages.len());
-        let tick_before = self.tick;
+        let (tick_before, appends_before) = (self.tick, out.appends.len());
         for input in inputs.drain(..) {
             self.take(input, out);
         }
@@ -169,6 +182,7 @@ impl<W: Waiter> Consensus<W> {
         }
         self.start_read_round(out);
         self.carry_out_all(out);
+        self.store_lag.pass_appends(appends_before, out);
         // Only now are the snapshots of this batch known, whose followers need entries. Without writes, a tick
         // drops what they have needed.
         if self.applied > applied_before || self.tick > tick_before {
@@ -213,7 +227,16 @@ impl<W: Waiter> Consensus<W> {
         }
         let deadline_tick = self.tick + self.request_ticks;
         match input {
-            Input::Propose(proposal) => self.proposals.push(proposal, deadline_tick),
+            Input::Propose(proposal) => {
+                if let Some(proposal) = self.store_lag.admit(proposal, out) {
+                    self.proposals.push(proposal, deadline_tick);
+                }
+            }
+            Input::Job(news) => {
+                self.store_lag.note(news);
+                let released = self.store_lag.released();
+                self.queue(released);
+            }
             Input::ProposeOwn(data) => self.proposals.push_own(data),
             Input::ProposeInTerm { term, data } => {
                 if self.raft.role() == Role::Leader && self.raft.term() == term {
@@ -264,6 +287,13 @@ impl<W: Waiter> Consensus<W> {
         }
     }
 
+    /// Queues writes that have waited for the store. Their timeout begins now.
+    fn queue(&mut self, writes: Vec<Proposal<W>>) {
+        for write in writes {
+            self.proposals.push(write, self.tick + self.request_ticks);
+        }
+    }
+
     /// Steps the core with a message. Proposals that a peer has forwarded are held here while there
     /// is no leader or a transfer is under way: the core would drop them, and their clients would
     /// time out.
@@ -306,6 +336,8 @@ impl<W: Waiter> Consensus<W> {
 
     fn on_tick(&mut self, out: &mut Outputs<W>) {
         self.tick += 1;
+        let due = self.store_lag.tick();
+        self.queue(due);
         self.acks.tick();
         self.contact.tick();
         if self.contact.is_in_doubt() {
@@ -549,6 +581,8 @@ impl<W: Waiter> Consensus<W> {
 
     fn stop(&mut self, out: &mut Outputs<W>) {
         self.stopped = true;
+        let delayed = self.store_lag.take_writes(u64::MAX);
+        self.queue(delayed);
         self.proposals.stop(out);
         for transfer in self.transfers.drain(..) {
             out.answers.push((transfer.waiter, Err(ApiError::Stopped)));

@@ -35,7 +35,13 @@ impl Leader {
         let log = MemoryLog::with_state(HardState::default(), conf.clone(), start, Vec::new());
         let mut raft = Raft::new(limited_config(MemberId(1)), log).unwrap();
         raft.campaign();
-        let actor = Consensus::new(raft, conf, Arc::default(), 70, start.0, 10, 0, false);
+        let actor = Consensus::new(
+            raft,
+            conf,
+            Arc::default(),
+            start.0,
+            super::tests::options(10, false),
+        );
         let mut leader = Leader { actor, voters };
         leader.run(Input::Tick, true);
         assert_eq!(leader.actor.progress.committed(), Index(1));

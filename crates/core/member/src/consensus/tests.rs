@@ -27,16 +27,18 @@ fn actor(id: MemberId) -> Consensus<Nobody> {
     let start = (Index::ZERO, Term::ZERO);
     let log = MemoryLog::with_state(HardState::default(), conf.clone(), start, Vec::new());
     let raft = Raft::new(limited_config(id), log).unwrap();
-    Consensus::new(
-        raft,
-        conf,
-        Arc::default(),
-        REQUEST_TICKS,
-        start.0,
-        WINDOW,
-        0,
-        true,
-    )
+    Consensus::new(raft, conf, Arc::default(), start.0, options(WINDOW, true))
+}
+
+pub(super) fn options(catchup_entries: u64, eager: bool) -> ConsensusOptions {
+    ConsensusOptions {
+        tick_ms: 100,
+        request_ticks: REQUEST_TICKS,
+        catchup_entries,
+        read_id_seed: 0,
+        eager,
+        lag: LagLimits::default(),
+    }
 }
 
 struct Leader {

@@ -25,7 +25,6 @@ fn long_records_of_short_entries_are_flushed() {
         driver.settle();
     }
     assert!(driver.job.is_some());
-    assert_eq!(driver.frontend.progress().flush_bytes(), STORE_FLUSH_BYTES);
 }
 
 const KEYS: u64 = 5_000;

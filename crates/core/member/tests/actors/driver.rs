@@ -9,8 +9,8 @@ use tenet_base::disk::{
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, AuthInfo, Booted, Completions, Consensus, Founder, Frontend,
-    Input, JobResult, Keeper, LogInput, LogOutputs, LogWriter, Options, Outcome, Outputs, Proposal,
-    StoreJob, Waiter, Write, boot,
+    Input, Keeper, KeeperInput, KeeperOutputs, LogInput, LogOutputs, LogWriter, Options, Outcome,
+    Outputs, Proposal, StoreJob, Waiter, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::PutRequest;
@@ -107,6 +107,8 @@ impl Driver {
             token_ttl_ms: 300_000,
             wal: tenet_wal::Options::default(),
             limits: tenet_member::Limits::default(),
+            lag: Default::default(),
+            budget: Default::default(),
             watch: tenet_member::WatchOptions::default(),
             learners_max: 1,
             cluster_version: "3.7.0".to_owned(),
@@ -160,15 +162,21 @@ impl Driver {
     /// Runs the keeper's job, if there is one.
     pub(crate) fn run_job(&mut self) {
         let Some(job) = self.job.take() else { return };
-        let mut result = self.keeper.start(job, &mut self.files).unwrap();
-        while result.is_none() {
-            let completion = self.files.take_completions().remove(0);
-            result = self.keeper.completed(completion, &mut self.files).unwrap();
+        let mut inputs = vec![KeeperInput::Job(Box::new(job))];
+        let mut out = KeeperOutputs::default();
+        while !inputs.is_empty() {
+            self.keeper
+                .handle(&mut inputs, 0, &mut self.files, &mut out);
+            inputs.extend(
+                self.files
+                    .take_completions()
+                    .into_iter()
+                    .map(KeeperInput::Completed),
+            );
         }
-        let Some(JobResult::Done { done, .. }) = result else {
-            panic!("{result:?}");
-        };
-        self.apply(vec![ApplyInput::JobDone(*done)]);
+        assert!(out.completed.is_some(), "{out:?}");
+        self.inputs.extend(out.consensus);
+        self.apply(out.applier);
     }
 
     /// Finishes the oldest submission.

@@ -14,8 +14,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use tenet_base::{Clock as _, limits};
 use tenet_datadir::{DataDir, StartError};
-use tenet_disk::{RealDisk, Roots};
-use tenet_member::{Booted, Identity, Limits, WatchOptions};
+use tenet_disk::{Pacer, RealDisk, Roots};
+use tenet_member::{Booted, Identity, LagLimits, Limits, WatchOptions};
 use tenet_runtime::{Actors, Metrics, SystemClock, TaskWaiter, Threads};
 use tenet_state::Member;
 
@@ -34,6 +34,7 @@ pub struct Opened<'a> {
     options: &'a Options,
     directory: DataDir,
     metrics: Arc<Metrics>,
+    pacer: Pacer,
     disk: RealDisk,
     booted: Booted<TaskWaiter>,
 }
@@ -48,12 +49,14 @@ pub fn open(options: &Options) -> Result<Opened<'_>, StartError> {
         wal_dir: options.wal_dir.clone(),
     })?;
     let metrics = Arc::new(Metrics::default());
-    let mut disk = new_disk(options, directory.roots(), &metrics);
-    let booted = directory.read(&mut disk, &member_options(options))?;
+    let pacer = Pacer::default();
+    let mut disk = new_disk(options, directory.roots(), &metrics).paced_by(pacer.clone());
+    let booted = directory.read(&mut disk, &member_options(options, &pacer))?;
     Ok(Opened {
         options,
         directory,
         metrics,
+        pacer,
         disk,
         booted,
     })
@@ -98,11 +101,11 @@ impl Opened<'_> {
             log_disk: self.disk,
             applier: booted.applier,
             keeper: booted.keeper,
-            store_disk: new_disk(options, self.directory.roots(), &self.metrics),
+            store_disk: new_disk(options, self.directory.roots(), &self.metrics)
+                .paced_by(self.pacer.clone()),
             watches: booted.watches.clone(),
             lessor: Arc::clone(&booted.lessor),
-            progress: Arc::clone(booted.frontend.progress()),
-            catchup_entries: options.snapshot_catchup_entries,
+            pacer: self.pacer.clone(),
             tick: Duration::from_millis(options.heartbeat_ms),
             slow_apply: options.slow_apply,
         };
@@ -127,6 +130,7 @@ impl Opened<'_> {
             quota_bytes_shown,
             receiver: booted.receiver,
             directory: self.directory,
+            pacer: self.pacer,
             preload_bytes: options.preload_bytes,
             strict_reconfiguration: options.strict_reconfiguration,
             election_timeout: Duration::from_millis(options.election_ms),
@@ -137,7 +141,7 @@ impl Opened<'_> {
     }
 }
 
-fn member_options(options: &Options) -> tenet_member::Options {
+fn member_options(options: &Options, pacer: &Pacer) -> tenet_member::Options {
     let clock = SystemClock::default();
     let unix_ms = clock.unix_ms();
     tenet_member::Options {
@@ -163,6 +167,8 @@ fn member_options(options: &Options) -> tenet_member::Options {
             txn_ops_max: options.txn_ops_max,
             quota_bytes: options.quota_bytes,
         },
+        lag: LagLimits::default(),
+        budget: Arc::clone(pacer.budget()),
         watch: WatchOptions {
             response_bytes_max: options.request_bytes_max + limits::GRPC_OVERHEAD_BYTES,
             progress_interval_ms: options.watch_progress_interval_ms,

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use tenet_disk::SnapshotSpace;
+use tenet_disk::{Pacer, SnapshotSpace};
 use tenet_peer::{Database, DatabaseError};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::mpsc;
@@ -48,11 +48,11 @@ pub(super) async fn pass_on(
 }
 
 /// The file of a received snapshot, deleted when dropped.
-pub(super) struct Incoming(PathBuf);
+pub(super) struct Incoming(PathBuf, Pacer);
 
 impl Incoming {
-    pub(super) fn new(path: PathBuf) -> Self {
-        Incoming(path)
+    pub(super) fn new(path: PathBuf, pacer: Pacer) -> Self {
+        Incoming(path, pacer)
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -74,7 +74,7 @@ impl Incoming {
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        let _ = tenet_disk::remove_large_file(&self.0);
+        let _ = tenet_disk::remove_large_file(&self.0, &self.1);
     }
 }
 

@@ -58,6 +58,10 @@ pub struct Run {
     pub terms: u64,
     /// Snapshots that members have installed.
     pub installed: u64,
+    /// Writes and appends that were delayed for the store.
+    pub delayed: u64,
+    /// Rests of keepers for the budget of background work.
+    pub rests: u64,
     /// Members that lost their disks and were rejected by the others.
     pub refused: u64,
     /// Members that were replaced after that.
@@ -231,6 +235,8 @@ impl Cluster {
         };
         let running = self.nodes.iter().filter_map(|node| node.member.as_ref());
         self.installed += running.map(SimMember::installed).sum::<u64>();
+        let running = self.nodes.iter().filter_map(|node| node.member.as_ref());
+        let (delayed, rests): (Vec<_>, Vec<_>) = running.map(SimMember::throttled).unzip();
         let mut violations = self.violations;
         let mut lost = 0;
         let mut events = 0;
@@ -252,6 +258,8 @@ impl Cluster {
             events,
             terms: self.leaders.len() as u64,
             installed: self.installed,
+            delayed: delayed.iter().sum(),
+            rests: rests.iter().sum(),
             refused: self.refused,
             replaced: self.replaced,
             compared: self.oversight.compared,

@@ -2,13 +2,21 @@
 
 use super::TICK_MS;
 use super::network::MessageFaults;
+use std::sync::Arc;
 use tenet_base::Rng;
 use tenet_base::world::SplitMix64;
-use tenet_member::{Founder, Limits, Options, Retention, WatchOptions};
+use tenet_member::{Budget, Founder, LagLimits, Limits, Options, Retention, WatchOptions};
 use tenet_state::Version;
 
 /// Number of steps with faults.
 const STEPS: u64 = 60_000;
+/// Limits that a few entries exceed.
+const SMALL_LAG: LagLimits = LagLimits {
+    writes_bytes: 200,
+    log_bytes: 400,
+    free_bytes: 50,
+};
+const SMALL_BYTES_PER_SECOND: u64 = 20_000;
 
 /// A fault of a member or the network, or another rare event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +91,8 @@ pub struct Settings {
     pub(super) decides_version: bool,
     /// The leader compacts what is a second old.
     compacts: bool,
+    /// Back-pressure and the budget of background work act at the few bytes of a simulation.
+    is_throttled: bool,
     /// Requests per thousand steps.
     pub(super) requests: u64,
     /// Faults per ten thousand steps.
@@ -124,6 +134,7 @@ impl Settings {
             corrupt: None,
             decides_version,
             compacts: SplitMix64::new(seed ^ 0xc09a).below(2) == 1,
+            is_throttled: SplitMix64::new(seed ^ 0x51de).below(3) == 0,
             requests,
             faults,
             weights,
@@ -144,7 +155,13 @@ impl Settings {
             name: format!("m{n}"),
             peer_urls: vec![format!("http://m{n}:2380")],
         };
+        let (lag, budget) = match self.is_throttled {
+            true => (SMALL_LAG, Budget::new(SMALL_BYTES_PER_SECOND)),
+            false => Default::default(),
+        };
         Options {
+            lag,
+            budget: Arc::new(budget),
             name: format!("m{at}"),
             client_urls: vec![format!("http://m{at}:2379")],
             initial_cluster: (0..self.members).map(founder).collect(),

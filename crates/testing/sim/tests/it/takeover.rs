@@ -59,6 +59,8 @@ fn options() -> tenet_member::Options {
             segment_bytes: 64 * 1024,
         },
         limits: Limits::default(),
+        lag: Default::default(),
+        budget: Default::default(),
         watch: WatchOptions::default(),
         learners_max: 1,
         cluster_version: "3.7.0".to_owned(),
@@ -244,11 +246,11 @@ fn take_over(
     let mut steps = found.takeover(&mut state, &options());
     disk.submit(Token(0), steps.prepare);
     run(disk, &mut check);
-    steps.keeper.start(steps.flush, disk).unwrap();
+    steps.runner.start(steps.flush, disk).unwrap();
     let done = loop {
         let mut result = None;
         for completion in run(disk, &mut check) {
-            result = steps.keeper.completed(completion, disk).unwrap();
+            result = steps.runner.completed(completion, disk).unwrap();
         }
         if let Some(result) = result {
             break result;

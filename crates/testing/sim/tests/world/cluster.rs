@@ -9,6 +9,7 @@ const SEEDS: u64 = 60;
 #[test]
 fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
     let mut faults: BTreeMap<Fault, u64> = BTreeMap::new();
+    let (mut delayed, mut rests) = (0, 0);
     let (mut answered, mut lost, mut events, mut terms, mut installed) = (0, 0, 0, 0, 0);
     let (mut refused, mut replaced, mut compared) = (0, 0, 0);
     for seed in 0..SEEDS {
@@ -23,6 +24,7 @@ fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
         events += run.events;
         terms += run.terms;
         installed += run.installed;
+        (delayed, rests) = (delayed + run.delayed, rests + run.rests);
         refused += run.refused;
         replaced += run.replaced;
         compared += run.compared;
@@ -37,6 +39,10 @@ fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
     );
     assert!(answered > 100 * SEEDS, "too little was done: {answered}");
     assert!(terms > 2 * SEEDS, "too few elections: {terms}");
+    assert!(
+        delayed > 0 && rests > 0,
+        "too little throttling: {delayed} delays, {rests} rests"
+    );
     assert!(installed > SEEDS, "too few snapshots: {installed}");
     assert!(refused > 0, "no member came back without its disk");
     assert_eq!(replaced, refused, "not all were replaced");

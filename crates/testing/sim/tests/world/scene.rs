@@ -63,6 +63,8 @@ pub(crate) fn options() -> Options {
             segment_bytes: 4 * 1024,
         },
         limits: Limits::default(),
+        lag: Default::default(),
+        budget: Default::default(),
         watch: WatchOptions::default(),
         learners_max: 1,
         cluster_version: "3.7.0".to_owned(),

@@ -19,7 +19,6 @@ use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_client::Client;
-use tenet_disk::StreamSteps;
 use tenet_proto::etcdserverpb::MemberListRequest;
 use tokio::sync::mpsc;
 
@@ -171,7 +170,7 @@ fn write_part(session: &Session, client: &Client, part: &str) -> Result<String, 
         .map_err(|error| not_opened(part, &error))?;
     let mut file = PartFile {
         file: BufWriter::with_capacity(SNAPSHOT_SAVE_STEP_BYTES as usize, file),
-        steps: StreamSteps::new(SNAPSHOT_SAVE_STEP_BYTES),
+        unsynced_bytes: 0,
     };
     log(&Entry::new(Level::Info, "created temporary db file").with("path", part));
     let began = Instant::now();
@@ -275,7 +274,7 @@ impl Fetched {
 struct PartFile {
     /// One large write costs the system less than its pieces.
     file: BufWriter<File>,
-    steps: StreamSteps,
+    unsynced_bytes: u64,
 }
 
 impl PartFile {
@@ -283,10 +282,12 @@ impl PartFile {
     /// wait for one sync of the whole file.
     fn write(&mut self, blob: &[u8]) -> io::Result<()> {
         self.file.write_all(blob)?;
-        if self.steps.ends_with(blob.len() as u64) {
+        self.unsynced_bytes += blob.len() as u64;
+        if self.unsynced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
+            self.unsynced_bytes = 0;
             self.file.flush()?;
             let file = self.file.get_ref();
-            self.steps.sync(file)?;
+            file.sync_data()?;
             // A backup must not push the member's values out of the page cache. An error is harmless.
             let _ = fadvise(file, 0, None, Advice::DontNeed);
         }
