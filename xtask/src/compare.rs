@@ -1,365 +1,238 @@
-//! Benchmarks Tenet and the real etcd against each other.
+//! Benchmarks Tenet beside the real etcd, and writes the figures into the documents.
 //!
-//! Both get the same load generator, flags and disk. The server runs alone on one core, the client
-//! on another. One run on a shared machine proves nothing, so there are several rounds that rotate
-//! who goes first, and the medians are compared, with the spread beside them.
-//!
-//! The results are kept as JSON in `docs/benchmarks/`, and `docs/benchmarks.md` is generated only
-//! from those files.
+//! Invariants: in each round the servers run a group one right after the other, and take turns in
+//! going first, so that a change in the machine's speed hits all of them. Only a full run writes the
+//! documents, so all their figures are of one commit and one machine. Every failed call is shown.
 
-mod aged;
-mod bare_disk;
-mod cold_gets;
-mod costly_writes;
-mod costs;
-mod distance;
-mod earlier;
-mod fan_out;
-mod free_pages;
-mod key_forms;
-mod leased_keys;
-mod lists;
-mod many_clients;
-mod measure;
-mod objects;
-mod others;
-mod overload;
-mod queues;
-mod recovery;
-mod relay;
-mod render;
-mod renewals;
-mod routing;
-mod scenario;
-mod server;
-mod slow_disk;
-mod stalls;
-mod steal;
-mod store;
-mod threads;
-mod training;
-mod users;
-mod watched;
+mod groups;
+mod tables;
+mod turn;
 
-use std::path::PathBuf;
-
-use serde_json::{Value, json};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use crate::repo::Repo;
-use crate::{Failure, dist, etcd, say};
-use measure::Bench;
-use scenario::{GROUPS, Group};
-use server::{Contender, Kind};
-pub(crate) use training::train;
+use crate::rig::{Client, Program};
+use crate::{Failure, docs, etcd, say};
+use groups::{GROUPS, Group};
+use tables::Results;
+use turn::{Setup, Turn};
 
-/// The default number of rounds.
-const ROUNDS: u32 = 5;
-/// The fewest rounds whose medians are published.
-const ROUNDS_MIN: u32 = 3;
+const ROUNDS: usize = 3;
+const PAGE: &str = "docs/benchmarks.md";
+/// Holds the reports of the last run, and the snapshot of the large store while a run lasts.
+const FOLDER: &str = "target/compare";
 
 const USAGE: &str = "\
 usage: cargo xtask compare [options]
-  --tenet PATH    the server under test (target/release/tenet)
-  --etcd PATH     the real etcd (target/interop/bin/etcd, see `cargo xtask etcd`)
-  --earlier REV   builds that commit of Tenet, and measures it too in steady, many-clients, fan-out,
-                  cluster, renewals, distance, threads, routing, key-forms, objects, aged,
-                  leased-keys, recovery, cold-gets, costly-writes and queues
-  --bench WORDS   the load generator (\"target/release/tenet bench\")
-  --group NAME    only this group of scenarios: steady, many-clients, million, watches, fan-out,
-                  lease, cluster, cluster-leases, renewals, overload, lists, store, short, big-reads,
-                  many, stalls, users, json, costs, tracing, pgo, threads, routing, key-forms, objects,
-                  aged, leased-keys, cold-gets, costly-writes, queues, recovery, distance, others
-                  or bare-disk;
-                  lists, store, short, many, stalls, threads, key-forms, objects, aged, leased-keys,
-                  recovery, distance, cold-gets and costly-writes need root for cgroups and cold files,
-                  stalls 40 GB of disk and 12 in /dev/shm, recovery 22 GB (16 stay in
-                  target/compare/inputs), bare-disk 14 GB, fan-out Go, others Go and Maven, and pgo
-                  the binary of `cargo xtask dist --pgo`
-  --rounds N      rounds (5), at least 3 for results that are kept
-  --keys N        number of keys in lists, store, short, big-reads, many, stalls, threads,
-                  key-forms, objects, aged, leased-keys, recovery and distance
-  --more          add the rounds to the kept ones; then fewer than 3 are allowed
-  --quick         runs of one second with few keys, to test the setup; keeps nothing
-  --render        only generate docs/benchmarks.md from the existing files";
 
-/// The parsed command line.
+  --tenet PATH    this binary of Tenet, instead of building one with `cargo build --release`
+  --etcd DIR      etcd, etcdutl and benchmark from here, instead of building them
+  --earlier PATH  another binary of Tenet, as a further column that is only printed
+  --group NAME    only this group; may be repeated
+  --quick         one short round with little data, to see that everything runs
+
+With --group or --quick the tables are printed, and no document is written.";
+
+#[derive(Default)]
 struct Options {
-    tenet: PathBuf,
-    etcd: PathBuf,
-    /// A commit that is measured beside the server under test.
-    earlier: Option<String>,
-    bench: Vec<String>,
+    tenet: Option<PathBuf>,
+    etcd: Option<PathBuf>,
+    earlier: Option<PathBuf>,
+    /// Empty for all groups.
     groups: Vec<&'static Group>,
-    rounds: u32,
-    more: bool,
-    keys: Option<u64>,
-    quick: bool,
-    render_only: bool,
+    is_quick: bool,
 }
 
 /// Runs `cargo xtask compare`.
 pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
-    let options = parse(repo, args)?;
-    if options.render_only {
-        return render::write(repo);
+    let options = parse(args).map_err(|problem| Failure::Text(format!("{problem}\n{USAGE}")))?;
+    let (tenet, etcd) = programs(repo, &options)?;
+    let mut servers = vec![
+        (tables::TENET, Program::tenet(repo, &tenet)),
+        (tables::ETCD, Program::etcd(repo, &etcd)),
+    ];
+    if let Some(earlier) = &options.earlier {
+        servers.insert(1, ("earlier", Program::tenet(repo, earlier)));
     }
-    for group in &options.groups {
-        measure_group(repo, &options, group, |raw| {
-            if options.quick {
-                say(&format!("{raw:#}"));
-                return Ok(());
-            }
-            repo.write(&group.file(), &format!("{raw:#}\n"))?;
-            render::write(repo)
-        })?;
+    let origin = origin(repo, &etcd)?;
+    let folder = repo.path(FOLDER);
+    let _ = fs::remove_dir_all(&folder);
+    fs::create_dir_all(&folder).map_err(Failure::file(&folder))?;
+    let setup = Setup {
+        tenet: Program::tenet(repo, &tenet),
+        client: Client { tenet },
+        benchmark: etcd.join("benchmark"),
+        snapshot: folder.join("large.db"),
+        is_quick: options.is_quick,
+    };
+
+    let mut results = Results::default();
+    let measured = measure(&options, &setup, &servers, &mut results);
+    let _ = fs::remove_file(&setup.snapshot);
+    repo.write(&format!("{FOLDER}/reports.jsonl"), &results.reports)?;
+    let names = Vec::from_iter(servers.iter().map(|(name, _)| *name));
+    say(&format!("\n{origin}{}", results.all_tables(&names)));
+    measured?;
+    if options.groups.is_empty() && !options.is_quick {
+        write_documents(repo, &origin, &results)?;
     }
-    Ok(())
+    match results.failures(&names).as_str() {
+        "" => Ok(()),
+        failures => Err(Failure::Text(failures.trim().to_owned())),
+    }
 }
 
-fn parse(repo: &Repo, args: &[String]) -> Result<Options, Failure> {
-    let mut options = Options {
-        tenet: repo.path("target/release/tenet"),
-        etcd: repo.path(etcd::FOLDER).join("etcd"),
-        earlier: None,
-        bench: vec![
-            repo.path("target/release/tenet").display().to_string(),
-            "bench".into(),
-        ],
-        groups: GROUPS.iter().collect(),
-        rounds: ROUNDS,
-        more: false,
-        keys: None,
-        quick: false,
-        render_only: false,
-    };
+fn parse(args: &[String]) -> Result<Options, String> {
+    let mut options = Options::default();
     let mut args = args.iter();
-    while let Some(flag) = args.next() {
-        let mut value = || {
-            args.next()
-                .ok_or_else(|| Failure::Text(format!("{flag} needs a value\n{USAGE}")))
-        };
-        match flag.as_str() {
-            "--tenet" => options.tenet = value()?.into(),
-            "--etcd" => options.etcd = value()?.into(),
-            "--earlier" => options.earlier = Some(value()?.clone()),
-            "--bench" => options.bench = value()?.split(' ').map(str::to_owned).collect(),
-            "--group" => {
-                let name = value()?;
-                options.groups = GROUPS.iter().filter(|group| group.name == name).collect();
-                if options.groups.is_empty() {
-                    return Err(Failure::Text(format!("no group {name:?}\n{USAGE}")));
-                }
-            }
-            "--rounds" => {
-                options.rounds = value()?
-                    .parse()
-                    .map_err(|_| Failure::Text(format!("--rounds needs a number\n{USAGE}")))?;
-            }
-            "--more" => options.more = true,
-            "--keys" => {
-                let keys = value()?.parse();
-                let keys =
-                    keys.map_err(|_| Failure::Text(format!("--keys needs a number\n{USAGE}")));
-                options.keys = Some(keys?);
-            }
-            "--quick" => options.quick = true,
-            "--render" => options.render_only = true,
-            _ => return Err(Failure::Text(format!("unknown {flag}\n{USAGE}"))),
+    while let Some(arg) = args.next() {
+        let mut value = || args.next().ok_or(format!("{arg} needs a value"));
+        let path = |path: &String| fs::canonicalize(path).map_err(|why| format!("{path}: {why}"));
+        match arg.as_str() {
+            "--tenet" => options.tenet = Some(path(value()?)?),
+            "--etcd" => options.etcd = Some(path(value()?)?),
+            "--earlier" => options.earlier = Some(path(value()?)?),
+            "--group" => options.groups.push(groups::named(value()?)?),
+            "--quick" => options.is_quick = true,
+            _ => return Err(format!("unknown option {arg}")),
         }
-    }
-    if options.rounds < ROUNDS_MIN && !options.quick && !options.more {
-        return Err(Failure::Text(format!(
-            "--rounds {} is too few for a median: use at least {ROUNDS_MIN}, or --quick",
-            options.rounds
-        )));
     }
     Ok(options)
 }
 
-/// Runs all rounds of a group. `keep` gets the new contents of its file after each round, once there
-/// are enough for a median, so that a failed round does not lose them.
-fn measure_group(
-    repo: &Repo,
-    options: &Options,
-    group: &Group,
-    mut keep: impl FnMut(Value) -> Result<(), Failure>,
-) -> Result<(), Failure> {
-    let machine = measure::machine(repo);
-    let bench = Bench::new(&options.bench, options.quick, options.keys);
-    let earlier = options.earlier.as_deref();
-    let earlier = earlier.filter(|_| group.kinds.contains(&Kind::Earlier));
-    let mut contenders = vec![
-        Contender::new(Kind::Tenet, vec![options.tenet.display().to_string()]),
-        Contender::new(Kind::Etcd, vec![options.etcd.display().to_string()]),
-        bench.floor(),
-    ];
-    contenders.extend(earlier.map(|at| earlier::build(repo, at)).transpose()?);
-    contenders.extend(others::contenders(repo));
-    contenders.retain(|contender| group.kinds.contains(&contender.kind));
-    let kept = kept_before(repo, options, group)?;
-    let has_pgo = dist::is_optimised(&options.tenet);
-    if let Some(kept) = &kept {
-        check_same_build(kept, has_pgo)?;
-        check_same_options(kept, earlier, options.keys)?;
-        check_same_machine(&kept["machine"], &machine)?;
+/// The binary of Tenet and the directory of etcd's programs, built unless the options name them.
+fn programs(repo: &Repo, options: &Options) -> Result<(PathBuf, PathBuf), Failure> {
+    if options.tenet.is_none() {
+        say("building Tenet");
+        repo.output(".", "cargo", ["build", "--release"])?;
     }
-    let mut runs = kept
-        .as_ref()
-        .and_then(|kept| kept["runs"].as_array().cloned());
-    let runs = runs.get_or_insert_default();
-    let before = kept.as_ref().and_then(|kept| kept["rounds"].as_u64());
-    let before = before.unwrap_or(0) as u32;
-    let rounds = before + options.rounds;
-    for round in before + 1..=rounds {
-        for contender in order_of(round, &contenders) {
-            say(&format!(
-                "{} round {round} of {rounds}: {}",
-                group.name,
-                contender.kind.name()
-            ));
-            for result in (group.run)(repo, contender, &bench)? {
-                runs.push(json!({
-                    "round": round,
-                    "server": contender.kind.name(),
-                    "scenario": result.scenario,
-                    "report": result.report,
-                }));
+    if options.etcd.is_none() {
+        etcd::build_for_benchmarks(repo)?;
+    }
+    let or_built = |given: &Option<PathBuf>, built| given.clone().unwrap_or(repo.path(built));
+    Ok((
+        or_built(&options.tenet, "target/release/tenet"),
+        or_built(&options.etcd, etcd::FOLDER),
+    ))
+}
+
+fn measure(
+    options: &Options,
+    setup: &Setup,
+    servers: &[(&'static str, Program)],
+    results: &mut Results,
+) -> Result<(), Failure> {
+    let groups = match options.groups.as_slice() {
+        [] => Vec::from_iter(GROUPS),
+        chosen => chosen.to_vec(),
+    };
+    let begin = Instant::now();
+    for round in 0..if options.is_quick { 1 } else { ROUNDS } {
+        for group in &groups {
+            for (server, program) in servers.iter().cycle().skip(round).take(servers.len()) {
+                let (seconds, name) = (begin.elapsed().as_secs(), group.name);
+                say(&format!(
+                    "{seconds:4} s  round {}: {name}, {server}",
+                    round + 1
+                ));
+                (group.run)(&mut Turn {
+                    setup,
+                    program,
+                    server,
+                    group: name,
+                    results,
+                })?;
             }
         }
-        if round == rounds || (round >= ROUNDS_MIN && !options.quick) {
-            keep(json!({
-                "group": group.name,
-                "machine": machine,
-                "rounds": round,
-                "keys": options.keys,
-                "earlier": earlier,
-                "pgo": has_pgo,
-                "runs": runs,
-            }))?;
-        }
+    }
+    say(&format!("{:4} s  done", begin.elapsed().as_secs()));
+    Ok(())
+}
+
+/// Says when, at which commit and on what the figures are measured.
+fn origin(repo: &Repo, etcd: &Path) -> Result<String, Failure> {
+    let first_line = |program: &str, args: &[&str]| -> Result<String, Failure> {
+        let output = repo.output(".", program, args)?;
+        Ok(output.lines().next().unwrap_or_default().to_owned())
+    };
+    let day = first_line("date", &["-u", "+%F"])?;
+    let commit = first_line("git", &["describe", "--always", "--dirty", "--exclude=*"])?;
+    let version = env!("CARGO_PKG_VERSION");
+    let etcd = first_line(&etcd.join("etcd").to_string_lossy(), &["--version"])?;
+    let etcd = etcd.rsplit(' ').next().unwrap_or_default();
+    let kernel = first_line("uname", &["-r"])?;
+    let kernel = kernel.split('-').next().unwrap_or_default();
+    let cpuinfo = repo.read("/proc/cpuinfo")?;
+    let fields = cpuinfo.lines().filter_map(|line| line.split_once(':'));
+    let mut names = fields.filter(|(field, _)| field.trim() == "model name");
+    let processor = names.next().map_or("unnamed", |(_, name)| name.trim());
+    Ok(format!(
+        "Tenet {version} at commit {commit} and etcd {etcd}, measured on {day}. \
+         Processor: {processor}; Linux {kernel}.\n"
+    ))
+}
+
+fn write_documents(repo: &Repo, origin: &str, results: &Results) -> Result<(), Failure> {
+    let servers = [tables::TENET, tables::ETCD];
+    let origin = format!("{origin}{}", results.failures(&servers));
+    let headlines = format!("{}\n{origin}", results.headlines(groups::HEADLINES)?);
+    let mut parts = vec![
+        ("README.md", "figures", headlines),
+        (PAGE, "origin", origin),
+    ];
+    parts.extend(tables::ALL.map(|table| (PAGE, table.name, results.table(table, &servers))));
+    for (document, name, text) in parts {
+        let old = repo.read(document)?;
+        let new = docs::replace(&old, "compare", (document, name), &text)?;
+        repo.write(document, &new)?;
+        say(&format!("{document}: wrote {name}"));
     }
     Ok(())
 }
 
-/// The contents of a group's file, if rounds are added to it.
-fn kept_before(repo: &Repo, options: &Options, group: &Group) -> Result<Option<Value>, Failure> {
-    if !options.more || !repo.path(group.file()).exists() {
-        return Ok(None);
-    }
-    let kept = serde_json::from_str(&repo.read(&group.file())?);
-    kept.map(Some)
-        .map_err(|error| Failure::Text(format!("{}: {error}", group.file())))
-}
-
-/// Rounds with another earlier commit or number of keys do not belong into one median.
-fn check_same_options(
-    kept: &Value,
-    earlier: Option<&str>,
-    keys: Option<u64>,
-) -> Result<(), Failure> {
-    if kept["earlier"].as_str() == earlier && kept["keys"].as_u64() == keys {
-        return Ok(());
-    }
-    Err(Failure::Text(format!(
-        "the kept rounds were measured with --earlier {} and --keys {}; give the same, or leave out --more",
-        kept["earlier"], kept["keys"]
-    )))
-}
-
-/// Nor do rounds with a profile and without.
-fn check_same_build(kept: &Value, has_pgo: bool) -> Result<(), Failure> {
-    if (kept["pgo"] == true) == has_pgo {
-        return Ok(());
-    }
-    let with = if has_pgo { "without" } else { "with" };
-    Err(Failure::Text(format!(
-        "the kept rounds were measured {with} `cargo xtask dist --pgo`; give such a --tenet, or leave out --more"
-    )))
-}
-
-/// The document names one machine for all rounds of a group.
-fn check_same_machine(kept: &Value, this: &Value) -> Result<(), Failure> {
-    let (cpu, cores) = (&kept["cpu"], &kept["cores"]);
-    if (cpu, cores) == (&this["cpu"], &this["cores"]) {
-        return Ok(());
-    }
-    Err(Failure::Text(format!(
-        "the kept rounds were measured on {cores} cores of {cpu}; use such a machine, or leave out --more"
-    )))
-}
-
-/// The contenders in the order of this round, which rotates.
-fn order_of(round: u32, contenders: &[Contender]) -> Vec<&Contender> {
-    let mut order: Vec<_> = contenders.iter().collect();
-    order.rotate_left(round as usize % contenders.len());
-    order
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicU32, Ordering};
-
     use super::*;
 
-    fn parse_line(line: &str) -> Result<Options, String> {
-        let args: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        parse(&Repo::own(), &args).map_err(|failure| failure.to_string())
+    #[test]
+    fn wrong_options_are_refused_with_the_reason() {
+        for (line, reason) in [
+            ("--group nonsense", "clients, cluster"),
+            ("--quick --group", "--group needs a value"),
+            ("--tenet no-such-file", "no-such-file"),
+            ("--rounds 5", "unknown option --rounds"),
+        ] {
+            let args = Vec::from_iter(line.split(' ').map(str::to_owned));
+            let problem = parse(&args).err().expect(line);
+            assert!(problem.contains(reason), "{problem}");
+        }
     }
 
+    /// A missing mark would otherwise show only at the end of a full run.
     #[test]
-    fn rounds_are_added_only_on_the_same_kind_of_machine() {
-        let machine = |cpu, cores, day| json!({ "cpu": cpu, "cores": cores, "day": day });
-        let fits = |this| check_same_machine(&machine("A", 2, 1), &this).is_ok();
-        assert!(fits(machine("A", 2, 2)));
-        assert!(!fits(machine("B", 2, 1)) && !fits(machine("A", 4, 1)));
-    }
-
-    #[test]
-    fn rounds_are_added_only_to_those_with_the_same_options() {
-        let kept = json!({ "earlier": "c74b4c4", "keys": 9 });
-        assert!(check_same_options(&kept, Some("c74b4c4"), Some(9)).is_ok());
-        assert!(check_same_options(&kept, None, Some(9)).is_err());
-        assert!(check_same_options(&kept, Some("c74b4c4"), None).is_err());
-        assert!(check_same_build(&kept, false).is_ok() && check_same_build(&kept, true).is_err());
-        let kept = json!({ "pgo": true });
-        assert!(check_same_build(&kept, true).is_ok() && check_same_build(&kept, false).is_err());
-    }
-
-    #[test]
-    fn too_few_rounds_are_rejected_unless_nothing_is_kept() {
-        assert!(parse_line("--rounds 2").is_err_and(|text| text.contains("too few")));
-        assert!(parse_line("--rounds 1 --quick").is_ok());
-        assert!(parse_line("--group nonsense").is_err());
-        assert_eq!(parse_line("--group million").unwrap().groups.len(), 1);
-    }
-
-    #[test]
-    fn a_failed_round_does_not_lose_those_before_it() {
-        static RUNS: AtomicU32 = AtomicU32::new(0);
-        let group = Group {
-            kinds: &[Kind::Tenet],
-            run: |_, _, _| match RUNS.fetch_add(1, Ordering::Relaxed) {
-                0..4 => Ok(Vec::new()),
-                _ => Err(Failure::Text("the fifth round fails".into())),
-            },
-            ..GROUPS[0]
-        };
-        let mut kept = Vec::new();
-        let ended = measure_group(&Repo::own(), &parse_line("").unwrap(), &group, |raw| {
-            kept.push(raw["rounds"].clone());
-            Ok(())
-        });
-        assert!(ended.is_err());
-        assert_eq!(kept, [3, 4]);
-    }
-
-    #[test]
-    fn each_contender_goes_first_in_some_round() {
-        let contenders = [Kind::Tenet, Kind::Etcd, Kind::Floor]
-            .map(|kind| Contender::new(kind, vec!["x".into()]));
-        let first: Vec<_> = (1..=3)
-            .map(|round| order_of(round, &contenders)[0].kind)
-            .collect();
-        assert_eq!(first, [Kind::Etcd, Kind::Floor, Kind::Tenet]);
+    fn the_real_documents_take_all_parts_and_show_failed_calls() {
+        let folder = tempfile::tempdir().unwrap();
+        let repo = Repo::at(folder.path());
+        for document in ["README.md", PAGE] {
+            let text = Repo::own().read(document).unwrap();
+            repo.write(document, &text).unwrap();
+        }
+        let mut results = Results::default();
+        for (_, work, figure) in groups::HEADLINES {
+            for server in [tables::TENET, tables::ETCD, "earlier"] {
+                let value = if server == "earlier" { 777.0 } else { 555.0 };
+                let table = tables::ALL.into_iter().find(|t| t.figures.contains(figure));
+                results.add(table.unwrap(), ("g", work), server, *figure, value);
+            }
+        }
+        results.add_failure(tables::ETCD, "puts", "7 timeouts");
+        write_documents(&repo, "Today.\n", &results).unwrap();
+        for document in ["README.md", PAGE] {
+            let text = repo.read(document).unwrap();
+            assert!(text.contains("| 555 | 555 |") && !text.contains("| 777 |"));
+            assert!(text.contains("Today.") && text.contains("7 timeouts"));
+        }
     }
 }

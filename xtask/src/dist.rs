@@ -8,11 +8,11 @@
 
 mod parts;
 mod pgo;
+mod training;
 
 use crate::repo::Repo;
 use crate::{Failure, say};
 use pgo::PROFILE;
-pub(crate) use pgo::is_optimised;
 use std::env;
 use std::path::Path;
 

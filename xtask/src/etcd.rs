@@ -1,4 +1,4 @@
-//! Builds the real etcd, etcdctl and etcdutl, in the version that `interop/go/go.mod` pins, and the
+//! Builds the real etcd and its tools, in the version that `interop/go/go.mod` pins, and the
 //! older releases whose data is taken over, in the versions that name the folders of
 //! `interop/older`. The source comes from the Go module registry. Go caches source and builds, so a
 //! second run takes seconds.
@@ -15,18 +15,37 @@ const SERVER: &str = "go.etcd.io/etcd/server/v3";
 /// etcd passes on to clients.
 const AS_RELEASED: &str = "nojsonv2";
 
-/// The name of each program, the folder of its Go module, and its package.
-const PROGRAMS: [(&str, &str, &str); 5] = [
-    ("etcd", "interop/go", SERVER),
+/// The name of a program, the folder of its Go module, and its package.
+type Program = (&'static str, &'static str, &'static str);
+
+const ETCD: Program = ("etcd", "interop/go", SERVER);
+const ETCDUTL: Program = ("etcdutl", "interop/go", "go.etcd.io/etcd/etcdutl/v3");
+const BENCHMARK: Program = (
+    "benchmark",
+    "interop/go",
+    "go.etcd.io/etcd/v3/tools/benchmark",
+);
+
+const FOR_TESTS: [Program; 5] = [
+    ETCD,
     ("etcdctl", "interop/go", "go.etcd.io/etcd/etcdctl/v3"),
-    ("etcdutl", "interop/go", "go.etcd.io/etcd/etcdutl/v3"),
+    ETCDUTL,
     ("etcd-3.5.35", "interop/older/3.5.35", SERVER),
     ("etcd-3.6.16", "interop/older/3.6.16", SERVER),
 ];
 
 /// Runs `cargo xtask etcd`.
 pub(crate) fn run(repo: &Repo, _: &[String]) -> Result<(), Failure> {
-    for (name, module, package) in PROGRAMS {
+    build(repo, &FOR_TESTS)
+}
+
+/// Builds the programs that `cargo xtask compare` runs.
+pub(crate) fn build_for_benchmarks(repo: &Repo) -> Result<(), Failure> {
+    build(repo, &[ETCD, ETCDUTL, BENCHMARK])
+}
+
+fn build(repo: &Repo, programs: &[Program]) -> Result<(), Failure> {
+    for (name, module, package) in programs {
         let path = repo.path(FOLDER).join(name);
         repo.output_with(
             module,

@@ -9,10 +9,12 @@ mod dist;
 mod docs;
 mod etcd;
 mod repo;
+mod rig;
 mod sim;
 mod tidy;
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::ExitCode;
 
 use repo::Repo;
@@ -32,6 +34,14 @@ enum Failure {
         status: std::process::ExitStatus,
         output: String,
     },
+}
+
+impl Failure {
+    /// Names the file that an error is about.
+    fn file(path: &Path) -> impl FnOnce(io::Error) -> Failure {
+        let path = path.display().to_string();
+        |source| Failure::File { path, source }
+    }
 }
 
 /// The name of a chore, its purpose, and its function, which gets the arguments after the name.

@@ -6,19 +6,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::{BINARY, Build};
+use super::{BINARY, Build, training};
 use crate::repo::Repo;
-use crate::{Failure, compare, say};
+use crate::{Failure, say};
 
 /// The profile, beside the binary that was built with it.
 pub(super) const PROFILE: &str = "tenet.profdata";
 /// Has the binary that counts, its counts, and the profiles.
 const FOLDER: &str = "target/pgo";
-
-/// Whether a program was built by `cargo xtask dist --pgo`.
-pub(crate) fn is_optimised(program: &Path) -> bool {
-    program.with_file_name(PROFILE).exists()
-}
 
 /// Builds a binary that counts, lets it work, and returns the file with the profile.
 pub(super) fn train(repo: &Repo, target: &str) -> Result<PathBuf, Failure> {
@@ -34,7 +29,7 @@ pub(super) fn train(repo: &Repo, target: &str) -> Result<PathBuf, Failure> {
     .run(repo)?;
     // Programs add to the counts that they find.
     let _ = fs::remove_dir_all(&counts);
-    compare::train(repo, &repo.path(format!("{FOLDER}/{target}/dist/{BINARY}")))?;
+    training::run(repo, &repo.path(format!("{FOLDER}/{target}/dist/{BINARY}")))?;
     repo.output(FOLDER, &profdata, ["merge", "counts", "--output", PROFILE])?;
     Ok(repo.path(FOLDER).join(PROFILE))
 }

@@ -6,10 +6,8 @@
 use std::path::Path;
 use std::slice;
 
-use super::measure::{Bench, new_seed};
-use super::server::{Contender, End, Kind, Server};
-use super::{store, users};
 use crate::repo::Repo;
+use crate::rig::{Client, Program, Server, new_seed};
 use crate::{Failure, say};
 
 /// The keys of all calls, unless these name others.
@@ -37,52 +35,74 @@ const OTHER_CALLS: &[&str] = &[
     "put --conns 6 --clients 900 --prefix /events/ --key-form pods --key-size 64",
 ];
 
-/// Runs the work with a program as servers and as clients. All of them end by themselves or by SIGTERM.
-pub(crate) fn train(repo: &Repo, program: &Path) -> Result<(), Failure> {
-    let program = program.display().to_string();
-    let bench = Bench::new(&[program.clone(), "bench".to_owned()], false, None);
-    let tenet = Contender::new(Kind::Tenet, vec![program]);
+/// Enables authentication, with a user who may read and write the keys that begin with a digit.
+const USERS: &[&str] = &[
+    "user add root:secret-of-root",
+    "user grant-role root root",
+    "role add app",
+    "role grant-permission app readwrite 0 :",
+    "user add ann:secret-of-ann",
+    "user grant-role ann app",
+    "auth enable",
+];
+
+/// Runs the work with one binary as servers and as clients.
+pub(super) fn run(repo: &Repo, program: &Path) -> Result<(), Failure> {
+    let client = Client {
+        tenet: program.to_owned(),
+    };
+    let tenet = Program::tenet(repo, program);
 
     say("training: one member");
-    let mut server = tenet.start(repo)?;
-    serve(&bench, slice::from_ref(&server))?;
-    serve_others(&bench, slice::from_ref(&server))?;
+    let mut member = tenet.start::<1>()?;
+    serve(&client, &member)?;
+    serve_others(&client, &member)?;
     say("training: maintenance");
-    maintain(repo, &tenet, &bench, &mut server)?;
-    drop(server);
+    maintain(&tenet, &client, &mut member[0])?;
+    stop(member)?;
 
     say("training: three members");
-    let members = tenet.start_members(repo, 3)?;
-    serve(&bench, &members)?;
-    serve_others(&bench, &members)?;
-    drop(members);
+    let members = tenet.start::<3>()?;
+    serve(&client, &members)?;
+    serve_others(&client, &members)?;
+    stop(members)?;
 
     say("training: TLS and users");
-    serve(&bench, &tenet.with_tls().start_members(repo, 3)?)?;
-    let server = [users::start(repo, &tenet, &bench)?];
-    for call in CALLS {
-        let user = format!("{call} {} {} --prefix 0", CLIENTS[1], users::USER);
-        for_a_second(&bench, &server, &user)?;
+    let members = tenet.with_tls().start::<3>()?;
+    serve(&client, &members)?;
+    stop(members)?;
+    let member = tenet.start::<1>()?;
+    for words in USERS {
+        client.ctl(&member[0], words)?;
     }
-    Ok(())
+    for call in CALLS {
+        let call = format!("{call} {} --user ann:secret-of-ann --prefix 0", CLIENTS[1]);
+        for_a_second(&client, &member, &call)?;
+    }
+    stop(member)
+}
+
+/// A server writes its counts when it exits, so it must not be killed, as a dropped one is.
+fn stop<const N: usize>(mut members: [Server; N]) -> Result<(), Failure> {
+    members.iter_mut().try_for_each(Server::stop)
 }
 
 /// Fills a cluster, and makes the usual calls.
-fn serve(bench: &Bench, members: &[Server]) -> Result<(), Failure> {
+fn serve(client: &Client, members: &[Server]) -> Result<(), Failure> {
     let fill = "--order sequential --total 200000 --conns 6 --clients 900 --warm-up 0s";
-    run(bench, members, &format!("put {KEYS} {fill}"))?;
+    client.bench(members, &format!("put {KEYS} {fill}"))?;
     for call in CALLS {
         for clients in CLIENTS {
-            for_a_second(bench, members, &format!("{call} {clients}"))?;
+            for_a_second(client, members, &format!("{call} {clients}"))?;
         }
     }
     Ok(())
 }
 
 /// Serves JSON, watches, new keys, lists and leases.
-fn serve_others(bench: &Bench, members: &[Server]) -> Result<(), Failure> {
+fn serve_others(client: &Client, members: &[Server]) -> Result<(), Failure> {
     for call in OTHER_CALLS {
-        for_a_second(bench, members, call)?;
+        for_a_second(client, members, call)?;
     }
     for words in [
         &format!("pages {KEYS}"),
@@ -95,75 +115,42 @@ fn serve_others(bench: &Bench, members: &[Server]) -> Result<(), Failure> {
         "put --leases 30000 --conns 6 --clients 900 --prefix /events/ --key-size 40 --duration 1s --warm-up 0s",
         "lease --part revoke --leases 30000",
     ] {
-        run(bench, members, words)?;
+        client.bench(members, words)?;
     }
     Ok(())
 }
 
 /// Deletes, compacts, rewrites, saves and restores a snapshot, starts again, and adds a member.
-fn maintain(
-    repo: &Repo,
-    tenet: &Contender,
-    bench: &Bench,
-    server: &mut Server,
-) -> Result<(), Failure> {
+fn maintain(tenet: &Program, client: &Client, server: &mut Server) -> Result<(), Failure> {
     let delete = format!("delete {KEYS} {} --warm-up 0s --total 50000", CLIENTS[1]);
-    run(bench, slice::from_ref(server), &delete)?;
-    bench.client(server, "del /events/ --prefix")?;
-    bench.client(server, "endpoint hashkv")?;
-    store::compact(server, bench)?;
-    bench.client(server, "defrag")?;
-    let folder = server.data().join("../..");
-    let snapshot = folder.join("snapshot").display().to_string();
-    let restored = folder.join("restored").display().to_string();
-    let save = [
-        "ctl",
-        "--endpoints",
-        &server.endpoint,
-        "snapshot",
-        "save",
-        &snapshot,
-    ];
-    repo.output(".", tenet.program(), save)?;
-    let restore = [
-        "util",
-        "snapshot",
-        "restore",
-        &snapshot,
-        "--data-dir",
-        &restored,
-    ];
-    repo.output(".", tenet.program(), restore)?;
-    server.end(End::Stop);
+    client.bench(slice::from_ref(server), &delete)?;
+    client.ctl(server, "del /events/ --prefix")?;
+    client.ctl(server, "endpoint hashkv")?;
+    client.compact(server)?;
+    client.ctl(server, "defrag")?;
+    let snapshot = server.file("snapshot");
+    client.save(server, &snapshot)?;
+    tenet.restore(&snapshot)?.0.stop()?;
+    server.stop()?;
     server.start_again()?;
-    serve_aged(bench, server)?;
-    tenet.add_learner(repo, server, bench).map(drop)
+    serve_aged(client, server)?;
+    tenet.add_learner(server, client)?.stop()
 }
 
 /// Reads, overwrites and compacts the records of rewritten files, which are searched in another way.
-fn serve_aged(bench: &Bench, server: &Server) -> Result<(), Failure> {
+fn serve_aged(client: &Client, server: &Server) -> Result<(), Failure> {
     let members = slice::from_ref(server);
     for call in ["range", "range --limit 100", "txn --val-size 500"] {
-        for_a_second(bench, members, &format!("{call} {}", CLIENTS[1]))?;
+        for_a_second(client, members, &format!("{call} {}", CLIENTS[1]))?;
     }
-    store::compact(server, bench)
+    client.compact(server)
 }
 
 /// `call` begins with the command, and its flags replace those of [`KEYS`].
-fn for_a_second(bench: &Bench, members: &[Server], call: &str) -> Result<(), Failure> {
+fn for_a_second(client: &Client, members: &[Server], call: &str) -> Result<(), Failure> {
     let (command, flags) = call.split_once(' ').unwrap_or((call, ""));
     let time = format!("--duration 1s --warm-up 0s --seed {}", new_seed());
-    run(bench, members, &format!("{command} {KEYS} {time} {flags}"))
-}
-
-/// Fails if no call succeeds, since the profile would then make errors fast.
-fn run(bench: &Bench, members: &[Server], words: &str) -> Result<(), Failure> {
-    let report = bench.run_on(members, words)?;
-    if report["answers"].as_u64() > Some(0) {
-        return Ok(());
-    }
-    Err(Failure::Text(format!(
-        "no call of `tenet bench {words}` succeeded: {}",
-        report["errors"]
-    )))
+    client
+        .bench(members, &format!("{command} {KEYS} {time} {flags}"))
+        .map(drop)
 }
