@@ -28,7 +28,6 @@ impl Describe for Load {
             Call::Delete { .. } => "delete",
             Call::Range { .. } => "range",
             Call::Queue { .. } => "queue",
-            Call::Login { .. } => "login",
         }
     }
 
@@ -63,8 +62,6 @@ impl Describe for Load {
             Call::Queue { space, ask } => {
                 format!("queue ({}), {} B keys", ask.name(), space.key_size)
             }
-            Call::Login { wrong: false, .. } => "login".into(),
-            Call::Login { wrong: true, .. } => "login with wrong passwords".into(),
             Call::Range {
                 space,
                 serializable,
@@ -129,7 +126,6 @@ impl Describe for Load {
                 options["keys"] = space.json();
                 options["ask"] = ask.name().into();
             }
-            Call::Login { wrong, .. } => options["wrong"] = (*wrong).into(),
         }
         options
     }
@@ -144,7 +140,6 @@ impl Describe for Leases {
         match self.part {
             LeasePart::Grant => "lease grant",
             LeasePart::Renew => "lease renew",
-            LeasePart::Hold => "lease hold",
             LeasePart::Storm => "lease storm",
             LeasePart::Revoke => "lease revoke",
         }
@@ -154,10 +149,6 @@ impl Describe for Leases {
         match self.part {
             LeasePart::Grant => format!("{} grants", self.leases),
             LeasePart::Renew => format!("{} renewals on {} streams", self.leases, self.clients),
-            LeasePart::Hold => format!(
-                "{} leases of {} s kept alive by {} clients",
-                self.leases, self.ttl_s, self.clients
-            ),
             LeasePart::Storm => format!(
                 "{} puts/s while {} leases with one key each expire within a second",
                 self.put_rate, self.leases
@@ -242,7 +233,6 @@ impl Describe for Watching {
             "watchers": self.watchers,
             "target": self.target.name(),
             "stream_each": self.stream_each,
-            "deaf": self.deaf,
             "prev_kv": self.prev_kv,
             "await_events": self.await_events,
             "history": self.history,

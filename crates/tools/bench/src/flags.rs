@@ -139,13 +139,6 @@ pub(crate) static ASK: Flag = Flag::new(
      client queues for a lock. Its own key is the next of the key space, and stays.",
 );
 
-pub(crate) static WRONG: Flag = Flag::new(
-    "wrong",
-    Kind::Bool,
-    "false",
-    "Send wrong passwords, each time another one.",
-);
-
 pub(crate) static PAGE_LIMIT: Flag =
     Flag::new("limit", Kind::Uint32, "500", "Number of keys in a page.");
 pub(crate) static STRIDE: Flag = Flag::new(
@@ -174,12 +167,6 @@ pub(crate) static STREAM_EACH: Flag = Flag::new(
     "false",
     "Open a stream for each watch instead of one for each connection.",
 );
-pub(crate) static DEAF: Flag = Flag::new(
-    "deaf",
-    Kind::Uint,
-    "0",
-    "Number of further watches of all keys that never read their events, on a connection each.",
-);
 pub(crate) static AWAIT_EVENTS: Flag = Flag::new(
     "await-events",
     Kind::Bool,
@@ -195,9 +182,9 @@ pub(crate) static HISTORY: Flag = Flag::new(
 );
 pub(crate) static PART: Flag = Flag::new(
     "part",
-    Kind::Choice(&["grant", "renew", "hold", "storm", "revoke"]),
+    Kind::Choice(&["grant", "renew", "storm", "revoke"]),
     "grant",
-    "What to measure: grants, renewals of those leases, leases that are kept alive, leases with one key that all expire within \
+    "What to measure: grants, renewals of those leases, leases with one key that all expire within \
      a second, or the revocation of one lease with many keys.",
 );
 pub(crate) static LEASES: Flag = Flag::new(
@@ -225,25 +212,6 @@ pub(crate) static STREAMS: Flag = Flag::new(
     "Number of clients, spread over the connections. Each has one call or stream at a time.",
 );
 pub(crate) static LEASE_CONNS: Flag = Flag::new("conns", Kind::Uint, "8", "Number of connections.");
-
-pub(crate) static LISTEN: Flag = Flag::new(
-    "listen",
-    Kind::Text,
-    "127.0.0.1:2379",
-    "Address to listen on.",
-);
-pub(crate) static FLOOR_THREADS: Flag = Flag::new(
-    "threads",
-    Kind::Uint,
-    "2",
-    "Number of threads of the server.",
-);
-pub(crate) static FLOOR_VALUE_SIZE: Flag = Flag::new(
-    "val-size",
-    Kind::Uint,
-    "256",
-    "Size in bytes of the value that a range returns.",
-);
 
 pub(crate) const REPORT: Group = Group {
     title: "Report",
@@ -283,10 +251,6 @@ pub(crate) const QUEUE: Group = Group {
     title: "Queue",
     flags: &[&ASK],
 };
-pub(crate) const LOGIN: Group = Group {
-    title: "Login",
-    flags: &[&WRONG],
-};
 pub(crate) const PAGES: Group = Group {
     title: "Pages",
     flags: &[&PAGE_LIMIT, &STRIDE, &PINNED],
@@ -297,7 +261,6 @@ pub(crate) const WATCH: Group = Group {
         &WATCHERS,
         &TARGET,
         &STREAM_EACH,
-        &DEAF,
         &PREV_KV,
         &AWAIT_EVENTS,
         &HISTORY,
@@ -306,8 +269,4 @@ pub(crate) const WATCH: Group = Group {
 pub(crate) const LEASE: Group = Group {
     title: "Leases",
     flags: &[&PART, &LEASES, &TTL, &PUT_RATE, &STREAMS, &LEASE_CONNS],
-};
-pub(crate) const FLOOR: Group = Group {
-    title: "Floor",
-    flags: &[&LISTEN, &FLOOR_THREADS, &FLOOR_VALUE_SIZE],
 };

@@ -1,5 +1,5 @@
 //! Measures leases: grants, renewals, a storm of leases that expire within one second, and the
-//! revocation of a lease with very many keys. [`hold`] measures leases that are kept alive.
+//! revocation of a lease with very many keys.
 //!
 //! The storm and the revocation are measured by their effect on others: puts at a fixed rate, whose
 //! latencies count from when they were due. The leases have fixed ids, so parts can run one after
@@ -18,14 +18,13 @@ use tokio::task::{JoinHandle, LocalSet};
 use tokio::time::{MissedTickBehavior, interval, sleep, sleep_until};
 
 use crate::BenchError;
-use crate::hold;
 use crate::login;
 use crate::options::{LeasePart, Leases};
 use crate::run::{Meter, Outcome, Tally};
 use crate::wire::{self, CallError, Connection};
 
-pub(crate) const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
-pub(crate) const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
+const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
+const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 const REVOKE: &str = "/etcdserverpb.Lease/LeaseRevoke";
 const PUT: &str = "/etcdserverpb.KV/Put";
 const RANGE: &str = "/etcdserverpb.KV/Range";
@@ -53,7 +52,6 @@ pub(crate) fn run(options: &Leases) -> Result<Outcome, BenchError> {
         match options.part {
             LeasePart::Grant => grant(options).await,
             LeasePart::Renew => renew(options).await,
-            LeasePart::Hold => hold::hold(options).await,
             LeasePart::Storm => storm(options).await,
             LeasePart::Revoke => revoke(options).await,
         }
@@ -69,7 +67,7 @@ async fn grant(options: &Leases) -> Result<Outcome, BenchError> {
     Ok(meter.stop(tally))
 }
 
-pub(crate) fn lease_grant(n: u64, ttl: i64) -> Bytes {
+fn lease_grant(n: u64, ttl: i64) -> Bytes {
     wire::frame(&LeaseGrantRequest {
         id: n as i64 + 1,
         ttl,
@@ -241,7 +239,7 @@ async fn connect_all(
     Ok(connections)
 }
 
-pub(crate) async fn join(tasks: Vec<JoinHandle<()>>) {
+async fn join(tasks: Vec<JoinHandle<()>>) {
     for task in tasks {
         task.await.expect("a client does not panic");
     }

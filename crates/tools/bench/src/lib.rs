@@ -12,10 +12,10 @@
 //! It must not know how a server works.
 
 mod describe;
+#[cfg(test)]
+mod empty_server;
 mod flags;
-mod floor;
 mod gateway;
-mod hold;
 mod key;
 mod key_form;
 mod lease;
@@ -55,13 +55,6 @@ enum BenchError {
     NoProcess(String),
     #[error("cannot start a runtime: {0}")]
     Runtime(std::io::Error),
-    #[error("cannot listen on {address}: {source}")]
-    Listen {
-        address: String,
-        source: std::io::Error,
-    },
-    #[error("the server failed: {0}")]
-    Serve(String),
     #[error("cannot write the report: {0}")]
     Output(#[from] std::io::Error),
     #[error("cannot open a watch: {0}")]
@@ -94,7 +87,6 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
             .and_then(|outcome| report::print(&watching, &outcome, &mut std::io::stdout().lock())),
         Command::Leases(leases) => lease::run(&leases)
             .and_then(|outcome| report::print(&leases, &outcome, &mut std::io::stdout().lock())),
-        Command::Floor(options) => floor::serve(&options).map(|()| 0),
     };
     match outcome {
         Ok(0) => ExitCode::SUCCESS,

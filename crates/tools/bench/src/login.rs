@@ -1,23 +1,20 @@
-//! Connects as a user, and logs in with right and wrong passwords.
+//! Connects as a user.
 //!
 //! Like other clients, each connection gets a token of its own and sends it with every call.
 
-use std::time::UNIX_EPOCH;
-
 use bytes::Bytes;
-use tenet_proto::Code;
 use tenet_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 use crate::BenchError;
 use crate::options::Common;
 use crate::wire::{self, CallError, Connection};
 
-pub(crate) const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
+const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
 
 /// A name with its password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct User {
-    pub(crate) name: String,
+    name: String,
     password: String,
 }
 
@@ -37,29 +34,12 @@ impl User {
     }
 
     /// The framed request for a token.
-    pub(crate) fn login(&self) -> Bytes {
-        self.login_with(self.password.clone())
-    }
-
-    /// The same with a wrong password. It has the time in it, because a server may remember the
-    /// passwords of an earlier run.
-    pub(crate) fn wrong_login(&self, operation: u64) -> Bytes {
-        let time = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
-        self.login_with(format!("{time}-{operation}"))
-    }
-
-    fn login_with(&self, password: String) -> Bytes {
+    fn login(&self) -> Bytes {
         wire::frame(&AuthenticateRequest {
             name: self.name.clone(),
-            password,
+            password: self.password.clone(),
         })
     }
-}
-
-/// Whether an error rejects a password, or says that too many wait to be checked.
-pub(crate) fn is_refusal(error: &CallError) -> bool {
-    let codes = [Code::InvalidArgument, Code::ResourceExhausted].map(|code| code as i32);
-    matches!(error, CallError::Status { code, .. } if codes.contains(code))
 }
 
 /// Opens the connection with this number for calls of the method at `path`, and logs in if there is
@@ -93,7 +73,6 @@ pub(crate) async fn connect(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tenet_proto::prost::Message;
 
     #[test]
     fn a_password_may_contain_colons() {
@@ -101,17 +80,5 @@ mod tests {
         assert_eq!((&*user.name, &*user.password), ("ann", "a:b"));
         assert_eq!(User::parse(""), Ok(None));
         assert!(User::parse("ann").is_err() && User::parse(":x").is_err());
-    }
-
-    #[test]
-    fn every_wrong_password_is_another_one() {
-        let user = User::parse("ann:secret").unwrap().unwrap();
-        let password = |request: Bytes| {
-            let request = AuthenticateRequest::decode(request.slice(5..)).unwrap();
-            request.password
-        };
-        assert_eq!(password(user.login()), "secret");
-        let wrong = [1, 2].map(|operation| password(user.wrong_login(operation)));
-        assert!(wrong[0] != wrong[1] && !wrong.contains(&"secret".to_owned()));
     }
 }

@@ -10,12 +10,11 @@ use tenet_cli::settings::Settings;
 use tenet_cli::{help, posix_flags};
 
 use crate::flags::{
-    ASK, AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DEAF, DELETE, DURATION, ENDPOINTS, FLOOR,
-    FLOOR_THREADS, FLOOR_VALUE_SIZE, GATEWAY, HISTORY, JSON, KEY_FLAGS, KEY_FORM, KEY_SIZE,
-    KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LISTEN, LOAD, LOGIN, ORDER, PAGE_LIMIT, PAGES, PART,
-    PINNED, PREFIX, PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE, QUEUE, QUIET, RANGE,
-    RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE, TARGET, THREADS,
-    TIMEOUT, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS, WRONG,
+    ASK, AWAIT_EVENTS, CLIENTS, CONNS, CONSISTENCY, DELETE, DURATION, ENDPOINTS, GATEWAY, HISTORY,
+    JSON, KEY_FLAGS, KEY_FORM, KEY_SIZE, KEY_SPACE, LEASE, LEASE_CONNS, LEASES, LOAD, ORDER,
+    PAGE_LIMIT, PAGES, PART, PINNED, PREFIX, PREV_KV, PUT, PUT_LEASES, PUT_OVER_GRPC, PUT_RATE,
+    QUEUE, QUIET, RANGE, RANGE_LIMIT, RATE, REPORT, SEED, SERVER_PID, STREAM_EACH, STREAMS, STRIDE,
+    TARGET, THREADS, TIMEOUT, TOTAL, TTL, TXN, USER, VALUE_SIZE, WARM_UP, WATCH, WATCHERS,
 };
 use crate::key::{Keys, LeaseIds, Order, Values};
 use crate::key_form::KeyForm;
@@ -32,7 +31,7 @@ struct Program {
     build: fn(&Settings) -> Result<Command, String>,
 }
 
-static PROGRAMS: [Program; 10] = [
+static PROGRAMS: [Program; 8] = [
     Program {
         name: "put",
         about: "write keys",
@@ -97,12 +96,6 @@ static PROGRAMS: [Program; 10] = [
         },
     },
     Program {
-        name: "login",
-        about: "log in again and again",
-        groups: &[LOGIN, LOAD, REPORT],
-        build: |settings| login(settings).map(Command::Load),
-    },
-    Program {
         name: "pages",
         about: "list all keys page by page, as Kubernetes does",
         groups: &[PAGES, KEY_FLAGS, REPORT],
@@ -116,21 +109,9 @@ static PROGRAMS: [Program; 10] = [
     },
     Program {
         name: "lease",
-        about: "grant, renew, hold or revoke leases, or let many expire at once",
+        about: "grant, renew or revoke leases, or let many expire at once",
         groups: &[LEASE, REPORT],
         build: |settings| leases(settings).map(Command::Leases),
-    },
-    Program {
-        name: "floor",
-        about: "run an empty server, to measure the cost of the transport alone",
-        groups: &[FLOOR],
-        build: |settings| {
-            Ok(Command::Floor(Floor {
-                listen: settings.text(&LISTEN).to_owned(),
-                threads: size(settings, &FLOOR_THREADS),
-                value_size: size(settings, &FLOOR_VALUE_SIZE),
-            }))
-        },
     },
 ];
 
@@ -141,7 +122,6 @@ pub(crate) enum Command {
     Pages(Pages),
     Watch(Watching),
     Leases(Leases),
-    Floor(Floor),
 }
 
 /// The options of every measuring command.
@@ -158,7 +138,7 @@ pub(crate) struct Common {
     pub(crate) server_pids: Vec<String>,
 }
 
-/// `put`, `range` and `login`: many clients with one kind of call.
+/// `put`, `range` and their like: many clients with one kind of call.
 #[derive(Clone, Debug)]
 pub(crate) struct Load {
     pub(crate) common: Common,
@@ -199,11 +179,6 @@ pub(crate) enum Call {
         space: Space,
         ask: Ask,
     },
-    Login {
-        user: User,
-        /// Whether its password is replaced by wrong ones.
-        wrong: bool,
-    },
 }
 
 /// The key space.
@@ -235,7 +210,6 @@ pub(crate) struct Watching {
     pub(crate) watchers: usize,
     pub(crate) target: Target,
     pub(crate) stream_each: bool,
-    pub(crate) deaf: usize,
     pub(crate) prev_kv: bool,
     pub(crate) await_events: bool,
     pub(crate) history: bool,
@@ -278,17 +252,8 @@ pub(crate) struct Leases {
 pub(crate) enum LeasePart {
     Grant,
     Renew,
-    Hold,
     Storm,
     Revoke,
-}
-
-/// `floor`: the empty server.
-#[derive(Clone, Debug)]
-pub(crate) struct Floor {
-    pub(crate) listen: String,
-    pub(crate) threads: usize,
-    pub(crate) value_size: usize,
 }
 
 impl Common {
@@ -360,10 +325,6 @@ impl Load {
             Call::Queue { space, ask } => Workload::Queue {
                 keys: space.keys()?,
                 ask: *ask,
-            },
-            Call::Login { user, wrong } => Workload::Login {
-                user: user.clone(),
-                wrong: *wrong,
             },
         })
     }
@@ -496,18 +457,6 @@ fn load(settings: &Settings, call: Call) -> Result<Load, String> {
     })
 }
 
-fn login(settings: &Settings) -> Result<Load, String> {
-    let user = User::parse(settings.text(&USER))?;
-    let call = Call::Login {
-        user: user.ok_or("login needs --user NAME:PASSWORD")?,
-        wrong: settings.bool(&WRONG),
-    };
-    let mut load = load(settings, call)?.check()?;
-    // The logins are what is measured, so the connections make none before.
-    load.common.user = None;
-    Ok(load)
-}
-
 fn pages(settings: &Settings) -> Result<Pages, String> {
     let pages = Pages {
         common: common(settings)?,
@@ -547,7 +496,6 @@ fn watching(settings: &Settings) -> Result<Watching, String> {
             _ => Target::One,
         },
         stream_each: settings.bool(&STREAM_EACH),
-        deaf: size(settings, &DEAF),
         prev_kv: settings.bool(&PREV_KV),
         await_events: settings.bool(&AWAIT_EVENTS),
         history: settings.bool(&HISTORY),
@@ -579,7 +527,6 @@ fn leases(settings: &Settings) -> Result<Leases, String> {
         common: common(settings)?,
         part: match settings.text(&PART) {
             "renew" => LeasePart::Renew,
-            "hold" => LeasePart::Hold,
             "storm" => LeasePart::Storm,
             "revoke" => LeasePart::Revoke,
             _ => LeasePart::Grant,
@@ -721,7 +668,6 @@ mod tests {
             ("bench lease --conns 9 --clients 8", "--clients"),
             ("bench put --nonsense", "--nonsense"),
             ("bench put --user ann", "NAME:PASSWORD"),
-            ("bench login", "--user"),
         ] {
             let error = parse_line(line).unwrap_err();
             assert!(error.contains(text), "{line}: {error}");

@@ -52,7 +52,6 @@ fn to_json(described: &impl Describe, outcome: &Outcome) -> Value {
         "options": described.options(),
         "answers": latency.len(),
         "errors": outcome.tally.errors,
-        "refused": outcome.tally.refused,
         "elapsed_s": outcome.elapsed.as_secs_f64(),
         "throughput_per_s": throughput(outcome),
         "answers_by_second": outcome.tally.answers_by_second,
@@ -79,9 +78,6 @@ fn to_text(described: &impl Describe, outcome: &Outcome, out: &mut impl Write) -
     )?;
     for (text, count) in &outcome.tally.errors {
         writeln!(out, "  {count} errors: {text}")?;
-    }
-    for (text, count) in &outcome.tally.refused {
-        writeln!(out, "  {count} refused: {text}")?;
     }
     write!(out, "  latency")?;
     for (name, quantile) in QUANTILES {

@@ -34,8 +34,6 @@ const LATENCY_DIGITS: u8 = 3;
 pub(crate) struct Tally {
     pub(crate) latency_ns: Histogram<u64>,
     pub(crate) errors: BTreeMap<String, u64>,
-    /// The expected refusals among the responses, by reason.
-    pub(crate) refused: BTreeMap<String, u64>,
     /// The responses in each second since the start of the phase.
     pub(crate) answers_by_second: Vec<u64>,
 }
@@ -53,7 +51,6 @@ impl Tally {
             latency_ns: Histogram::new_with_bounds(1, LATENCY_NS_MAX, LATENCY_DIGITS)
                 .expect("the bounds are constant and in order"),
             errors: BTreeMap::new(),
-            refused: BTreeMap::new(),
             answers_by_second: Vec::new(),
         }
     }
@@ -75,12 +72,6 @@ impl Tally {
         self.answers_by_second[second] += 1;
     }
 
-    /// Records a response that refuses the operation, as expected.
-    pub(crate) fn refused(&mut self, start: Instant, due: Instant, reason: &CallError) {
-        self.answered(start, due);
-        *self.refused.entry(reason.to_string()).or_default() += 1;
-    }
-
     /// Records an error.
     pub(crate) fn failed(&mut self, error: &CallError) {
         *self.errors.entry(error.to_string()).or_default() += 1;
@@ -95,13 +86,8 @@ impl Tally {
         self.latency_ns
             .add(&other.latency_ns)
             .expect("all tallies have the same bounds");
-        for (sums, counts) in [
-            (&mut self.errors, &other.errors),
-            (&mut self.refused, &other.refused),
-        ] {
-            for (text, count) in counts {
-                *sums.entry(text.clone()).or_default() += count;
-            }
+        for (text, count) in &other.errors {
+            *self.errors.entry(text.clone()).or_default() += count;
         }
         let seconds = self
             .answers_by_second
@@ -385,9 +371,6 @@ async fn client_loop(
         let mut tally = tally.lock().expect("a client does not panic");
         match answer {
             Ok(_) => tally.answered(pace.started(), ticket.due),
-            Err(error) if workload.expects(&error) => {
-                tally.refused(pace.started(), ticket.due, &error);
-            }
             Err(error) => {
                 tally.failed(&error);
                 if !error.leaves_connection_usable() {
@@ -401,23 +384,15 @@ async fn client_loop(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::floor::Bound;
-    use crate::options::{self, Command, Floor};
+    use crate::empty_server;
+    use crate::options::{self, Command};
     use std::assert_matches;
     use std::ffi::OsString;
 
     /// Runs a command line with an empty server in this process.
-    fn run_on_the_floor(line: &str) -> Result<Outcome, BenchError> {
-        let bound = Bound::new(&Floor {
-            listen: "127.0.0.1:0".into(),
-            threads: 1,
-            value_size: 100,
-        })?;
-        let line = format!(
-            "bench {line} --quiet --warm-up 0s --endpoints {}",
-            bound.address
-        );
-        thread::spawn(|| bound.serve());
+    fn run_on_empty_server(line: &str) -> Result<Outcome, BenchError> {
+        let address = empty_server::start();
+        let line = format!("bench {line} --quiet --warm-up 0s --endpoints {address}");
         match options::parse(line.split(' ').skip(1).map(OsString::from).collect()) {
             Ok(Command::Load(load)) => run(&load),
             other => panic!("{other:?}"),
@@ -431,7 +406,7 @@ mod tests {
             "range --total 300 --clients 2 --consistency s",
             "put --total 300 --clients 5 --rate 3000",
         ] {
-            let outcome = run_on_the_floor(line).unwrap();
+            let outcome = run_on_empty_server(line).unwrap();
             assert_eq!(outcome.tally.latency_ns.len(), 300, "{line}");
             assert_eq!(
                 outcome.tally.answers_by_second.iter().sum::<u64>(),
@@ -444,30 +419,20 @@ mod tests {
 
     #[test]
     fn logins_fail_on_a_server_without_users() {
-        let outcome = run_on_the_floor("login --user ann:x --wrong --total 5").unwrap();
-        assert_eq!(outcome.tally.error_count(), 5);
-        assert_eq!(outcome.tally.refused, BTreeMap::new());
-        let refused = run_on_the_floor("put --user ann:x --total 5").unwrap_err();
+        let refused = run_on_empty_server("put --user ann:x --total 5").unwrap_err();
         assert_matches!(refused, BenchError::Login(_));
     }
 
     #[test]
     fn a_duration_ends_the_run() {
-        let outcome = run_on_the_floor("put --duration 100ms").unwrap();
+        let outcome = run_on_empty_server("put --duration 100ms").unwrap();
         assert!(outcome.tally.latency_ns.len() > 10);
         assert!(outcome.elapsed >= Duration::from_millis(100));
     }
 
     #[test]
     fn an_unknown_method_is_an_error_that_keeps_the_connection() {
-        let bound = Bound::new(&Floor {
-            listen: "127.0.0.1:0".into(),
-            threads: 1,
-            value_size: 0,
-        })
-        .unwrap();
-        let endpoint = bound.address.to_string();
-        thread::spawn(|| bound.serve());
+        let endpoint = empty_server::start().to_string();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
@@ -509,10 +474,9 @@ mod tests {
         two.merge(&one);
         assert_eq!(two.answers_by_second, [0, 0, 2]);
         let mut three = Tally::new();
-        three.refused(start, start, &CallError::Protocol("y".into()));
+        three.answered_at(start, start, start);
         two.merge(&three);
         assert_eq!(two.answers_by_second.iter().sum::<u64>(), 3);
-        assert_eq!(two.refused["y"], 1);
         assert_eq!(two.error_count(), 2);
         assert_eq!(two.latency_ns.len(), 3);
         assert!(two.latency_ns.max() >= 1_990_000_000);

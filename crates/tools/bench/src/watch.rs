@@ -80,7 +80,6 @@ async fn measure(options: &Watching) -> Result<Outcome, BenchError> {
     let meter = options
         .history
         .then(|| Meter::start(&options.common.server_pids));
-    let deaf = open_deaf(&run).await?;
     open(&run, &connections).await?;
     let progress = Progress::start("watch", options.common.quiet);
     let meter = match meter {
@@ -109,7 +108,6 @@ async fn measure(options: &Watching) -> Result<Outcome, BenchError> {
         seen.tally.failed(&CallError::Protocol(text));
     }
     let mut outcome = meter.stop(seen.tally);
-    drop(deaf);
     if let Some(server) = outcome.server.filter(|_| puts > 0) {
         let per_put = server.cpu_us as f64 / puts as f64;
         outcome.findings.push(("server_cpu_us_per_put", per_put));
@@ -161,23 +159,6 @@ async fn open(run: &Rc<Run>, connections: &[Connection]) -> Result<(), BenchErro
         opened.map_err(BenchError::Watch)?;
     }
     Ok(())
-}
-
-/// Opens watches of all keys whose events are never read. They end with the returned streams.
-async fn open_deaf(run: &Rc<Run>) -> Result<Vec<Duplex>, BenchError> {
-    let mut streams = Vec::new();
-    for connection in connect(run, run.options.deaf, WATCH).await? {
-        let opened = async {
-            let mut stream = connection.open_stream().await?;
-            let everything = create(run.keys.key(0), run.keys.end(), 0, false);
-            stream.send(&wire::frame(&everything));
-            stream.next::<WatchResponse>().await?;
-            Ok(stream)
-        };
-        let opened: Result<Duplex, CallError> = opened.await;
-        streams.push(opened.map_err(BenchError::Watch)?);
-    }
-    Ok(streams)
 }
 
 fn create(key: Bytes, range_end: Bytes, start_revision: i64, prev_kv: bool) -> WatchRequest {

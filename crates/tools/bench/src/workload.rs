@@ -9,9 +9,8 @@ use tenet_proto::etcdserverpb::{
 
 use crate::gateway;
 use crate::key::{Keys, LeaseIds, Values};
-use crate::login::{self, User};
 use crate::queue::Ask;
-use crate::wire::{self, CallError};
+use crate::wire;
 
 /// The operations of a run. The request depends only on the operation's number, so a run can be
 /// repeated.
@@ -37,8 +36,6 @@ pub(crate) enum Workload {
     },
     /// Finds one key among all with their prefix.
     Queue { keys: Keys, ask: Ask },
-    /// Fetches a token, or fails to with a wrong password.
-    Login { user: User, wrong: bool },
 }
 
 impl Workload {
@@ -49,13 +46,7 @@ impl Workload {
             Workload::Txn { .. } | Workload::Queue { ask: Ask::Lock, .. } => "/etcdserverpb.KV/Txn",
             Workload::Delete { .. } => "/etcdserverpb.KV/DeleteRange",
             Workload::Range { .. } | Workload::Queue { .. } => "/etcdserverpb.KV/Range",
-            Workload::Login { .. } => login::AUTHENTICATE,
         }
-    }
-
-    /// Whether this error is the right response.
-    pub(crate) fn expects(&self, error: &CallError) -> bool {
-        matches!(self, Workload::Login { wrong: true, .. }) && login::is_refusal(error)
     }
 
     /// Whether the requests are JSON over HTTP/1.1.
@@ -112,8 +103,6 @@ impl Workload {
                 ..Default::default()
             }),
             Workload::Queue { keys, ask } => ask.request(keys, operation),
-            Workload::Login { user, wrong: false } => user.login(),
-            Workload::Login { user, wrong: true } => user.wrong_login(operation),
         }
     }
 }
@@ -152,27 +141,6 @@ mod tests {
     use crate::key::Order;
     use crate::key_form::KeyForm;
     use tenet_proto::prost::Message;
-
-    #[test]
-    fn only_a_wrong_password_is_to_be_refused() {
-        let login = |wrong| Workload::Login {
-            user: User::parse("ann:secret").unwrap().unwrap(),
-            wrong,
-        };
-        let status = |code| CallError::Status {
-            code,
-            text: String::new(),
-        };
-        // Wrong password, too many requests.
-        assert!(
-            [3, 8]
-                .iter()
-                .all(|code| login(true).expects(&status(*code)))
-        );
-        // Authentication is not enabled.
-        assert!(!login(true).expects(&status(9)));
-        assert!(!login(false).expects(&status(3)));
-    }
 
     #[test]
     fn a_delete_names_only_the_key_of_its_operation() {
