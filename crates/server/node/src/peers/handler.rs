@@ -51,7 +51,7 @@ impl Handler for Peers {
                 passed.map_err(|error| ReceiveSnapshotError::Save(error.to_string()))?;
                 return taken.map_err(process);
             }
-            let file = snapshots::Incoming::new(path, self.node.pacer().clone());
+            let file = snapshots::Incoming::new(path, node.pacer().clone());
             let saved = file.take(database).await;
             saved.map_err(|error| ReceiveSnapshotError::Save(error.to_string()))?;
             let taken = node.receive_snapshot(message, file.path()).await;
