@@ -19,14 +19,6 @@ pub fn prefetch<T: ?Sized>(value: &T) {
     offsets(size_of_val(value)).for_each(|offset| prefetch_line(start.wrapping_add(offset)));
 }
 
-/// Prefetches the memory of the next `count` elements that are pushed, as far as it is allocated. Later reads
-/// would wait for writes that miss the cache.
-#[inline(always)]
-pub fn prefetch_spare<T>(elements: &mut Vec<T>, count: usize) {
-    let spare = elements.spare_capacity_mut();
-    prefetch(&spare[..count.min(spare.len())]);
-}
-
 /// An offset in each cache line of so many bytes, wherever they begin: a loop that depended on the address
 /// would be mispredicted. An empty value has none, since its address may be unmapped.
 #[inline(always)]

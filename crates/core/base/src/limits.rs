@@ -43,12 +43,6 @@ pub const LOG_CATCH_UP_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The same while entries wait for the applier. Beyond it a member takes no more from its peers.
 pub const LOG_UNAPPLIED_BYTES_MAX: u64 = LOG_CATCH_UP_BYTES_MAX;
 
-/// Applied batches that wait for a worker to complete their waiters and free their requests. The applier
-/// does that itself for further ones.
-pub const BATCHES_HANDED_OVER_MAX: usize = 64;
-/// Runs of entries that have left the log in memory and wait for a worker to free them. The consensus thread
-/// frees further ones itself.
-pub const FORGOTTEN_RUNS_HANDED_OVER_MAX: usize = 2;
 /// Exports, lists of a lease's keys and ends of large watch streams that run on blocking threads. The thread that
 /// has a further one does it itself.
 pub const LONG_WORK_HANDED_OVER_MAX: usize = 64;
@@ -106,9 +100,6 @@ pub const PEER_POSTS_WAITING_MAX: usize = 64;
 pub const PEER_POSTS_MAX: usize = 4;
 /// Bytes of messages that a stream collects before it sends them.
 pub const PEER_CHUNK_BYTES: usize = 128 * 1024;
-/// Time for which a leader waits for the next append to carry a new commit index. Watches and
-/// serializable reads on a follower can be behind by that much more.
-pub const RAFT_COMMIT_HELD_US_MAX: u64 = 500;
 /// Time after which an idle stream sends a heartbeat.
 pub const PEER_HEARTBEAT_MS: u64 = 1_666;
 /// Threads for the connections between members, if there are as many cores: one for each peer in a

@@ -222,6 +222,11 @@ impl Keeper {
             return CompletedJob::Rewrite { bytes };
         };
         let (index, wrote_index) = (position.index, done.wrote_index);
+        let durable = self.runner.progress.durable();
+        assert!(
+            index <= durable,
+            "the store was flushed through entry {index}, but the log is durable only up to {durable}"
+        );
         let release_through = Index(index.get().saturating_sub(self.catchup_entries));
         out.log.push(LogInput::Truncate {
             position,

@@ -93,7 +93,7 @@ pub use store_jobs::{Abandoned, JobResult, JobRunner, KeeperError, StoreJob};
 pub use tokens::{IssuedToken, Tokens};
 pub use unread::UnreadValues;
 pub use v2_store::members_of;
-pub use waiter::{Completions, Outcome, Waiter};
+pub use waiter::{Outcome, Waiter};
 pub use watch::{
     LongEvents, LongResponses, Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession,
 };

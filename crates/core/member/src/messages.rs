@@ -8,7 +8,6 @@ use crate::progress::Permit;
 use crate::proposal::{Change, Local, Proposal};
 use crate::waiter::Outcome;
 use bytes::Bytes;
-use std::collections::VecDeque;
 use tenet_base::{Index, LeaseId, MemberId, Term};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChangeV2, ConfState, Entry, HardState, Message};
@@ -53,6 +52,8 @@ pub enum Input<W> {
     },
     /// One heartbeat interval has passed.
     Tick,
+    /// The time in microseconds on a monotonic clock.
+    Time(u64),
     /// Skips this many heartbeat intervals of the wait for the first election.
     Advance(u32),
     /// The member may vote and acknowledge entries from now on (see [`crate::newcomer`]).
@@ -182,8 +183,6 @@ pub struct Outputs<W> {
     pub snapshots: Vec<Message>,
     /// Waiters to be completed, with their results.
     pub answers: Vec<(W, Result<Outcome, ApiError>)>,
-    /// Entries that have left the log in memory, to be dropped on any thread.
-    pub forgotten: Vec<VecDeque<Entry>>,
     /// The number of writes and appends that were delayed for the store.
     pub delayed: u64,
     /// Events for the operator's log.
@@ -233,7 +232,6 @@ impl<W> Default for Outputs<W> {
             messages: Vec::new(),
             snapshots: Vec::new(),
             answers: Vec::new(),
-            forgotten: Vec::new(),
             delayed: 0,
             notices: Vec::new(),
             fatal: None,

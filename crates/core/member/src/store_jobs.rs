@@ -147,7 +147,7 @@ enum Work {
 #[derive(Debug)]
 pub struct JobRunner {
     space: Space,
-    progress: Arc<Progress>,
+    pub(crate) progress: Arc<Progress>,
     log_dir: FilePath,
     store_dir: FilePath,
     /// Submissions that the disk works on, oldest first.

@@ -257,6 +257,11 @@ impl RealDisk {
 
     fn write_wal(&mut self, path: &FilePath, offset: u64, data: &[u8]) -> io::Result<()> {
         self.file(path)?;
+        let overwrites = |segment: &OpenSegment| segment.is_overwritten_by(path, offset);
+        assert!(
+            !(self.only_appends && self.segment.as_ref().is_some_and(overwrites)),
+            "a write at byte {offset} of {path} would replace records that may be acknowledged"
+        );
         let segment = match self.segment.take() {
             Some(segment) if segment.is_continued_by(path, offset) => segment,
             _ if self.only_appends && self.sync => {

@@ -94,6 +94,11 @@ impl OpenSegment {
         self.end == offset && self.path == *path
     }
 
+    /// Whether a write at `offset` of `path` would replace bytes that were appended here.
+    pub(crate) fn is_overwritten_by(&self, path: &FilePath, offset: u64) -> bool {
+        offset < self.end && self.path == *path
+    }
+
     /// Appends to `file`, the segment. Returns the time that it took.
     pub(crate) fn append(&mut self, file: &File, data: &[u8]) -> io::Result<Duration> {
         let (began, offset) = (Instant::now(), self.end);

@@ -1,21 +1,10 @@
-//! Moves work that needs no order from the thread of an actor to a worker, of which there are more.
+//! Moves long work that needs no order from the thread of an actor to a blocking thread.
 
 use tenet_base::limits::LONG_WORK_HANDED_OVER_MAX;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-/// Gives `work` to a worker, or does it at once if no permit is left.
-pub(crate) fn hand_over(permits: &'static Semaphore, work: impl FnOnce() + Send + 'static) {
-    let (Ok(workers), Ok(permit)) = (Handle::try_current(), permits.try_acquire()) else {
-        return work();
-    };
-    workers.spawn(async move {
-        work();
-        drop(permit);
-    });
-}
-
-/// The same for work that would keep a worker from its connections. It goes to a blocking thread.
+/// Gives `work` to a blocking thread, or does it at once if too much is under way.
 pub fn hand_over_long(work: impl FnOnce() + Send + 'static) {
     static PERMITS: Semaphore = Semaphore::const_new(LONG_WORK_HANDED_OVER_MAX);
     hand_over_blocking(&PERMITS, work);
@@ -34,21 +23,6 @@ fn hand_over_blocking(permits: &'static Semaphore, work: impl FnOnce() + Send + 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[tokio::test]
-    async fn work_does_not_pile_up_for_busy_workers() {
-        static PERMITS: Semaphore = Semaphore::const_new(2);
-        let (sender, done) = std::sync::mpsc::channel();
-        for _ in 0..2 {
-            for number in 0..4 {
-                let sender = sender.clone();
-                hand_over(&PERMITS, move || sender.send(number).unwrap());
-            }
-            assert_eq!(Vec::from_iter(done.try_iter()), [2, 3]);
-            drop(PERMITS.acquire_many(2).await);
-            assert_eq!(done.try_iter().count(), 2);
-        }
-    }
 
     #[tokio::test]
     async fn long_work_leaves_the_thread_until_too_much_is_under_way() {

@@ -8,7 +8,6 @@ pub mod background;
 mod clock;
 mod fatal;
 mod hand_over;
-mod held_commits;
 mod late_wake;
 mod mailbox;
 #[cfg(test)]

@@ -1,8 +1,7 @@
 //! A queue from many senders to one thread, which receives all queued messages at once.
 //!
 //! A sender wakes the thread only if it sleeps. If something else is about to wake it, a message
-//! can be queued without a wake-up ([`Mailbox::push_quietly`]). Requests are batched this way while
-//! the log is being synced, instead of waking the consensus thread one by one.
+//! can be queued without a wake-up ([`Mailbox::push_quietly`]).
 
 use crate::sync::{AtomicBool, Mutex, Ordering, Thread, thread};
 use std::sync::OnceLock;
@@ -45,8 +44,7 @@ impl<T> Mailbox<T> {
     pub(crate) fn push_quietly(&self, message: T, will_wake: impl FnOnce() -> bool) {
         self.enqueue([message]);
         // `will_wake` is called after the push. A receiver that is about to sleep locks the queue
-        // once more after it has cleared that flag, so either it finds the message or we find the
-        // flag cleared.
+        // once more after it has set `sleeping`, so either it finds the message or we find it asleep.
         if !will_wake() {
             self.wake();
         }

@@ -41,8 +41,6 @@ pub struct Mailboxes {
     pub(crate) applier: Mailbox<Mail<ApplyInput<TaskWaiter>>>,
     pub(crate) store: Mailbox<Mail<KeeperInput>>,
     pub(crate) router: Arc<RouterMailbox>,
-    /// The log writer is busy, and its completion will wake the consensus thread.
-    pub(crate) syncing: AtomicBool,
     outlet: OnceLock<Arc<dyn Outlet>>,
     /// Bytes of peers' messages that wait for the consensus thread.
     peer_bytes: AtomicUsize,
@@ -65,7 +63,6 @@ impl Mailboxes {
             applier: Mailbox::new(),
             store: Mailbox::new(),
             router: RouterMailbox::new(),
-            syncing: AtomicBool::new(false),
             outlet: OnceLock::new(),
             peer_bytes: AtomicUsize::new(0),
             led_since: Mutex::new(None),
@@ -75,12 +72,9 @@ impl Mailboxes {
         }
     }
 
-    /// Sends a request to the consensus thread. A write does not wake it while the log is syncing.
+    /// Sends a request to the consensus thread. Requests from one socket read share one wake-up.
     pub fn request(&self, input: Input<TaskWaiter>) {
-        let needs_log = !matches!(input, Input::Read(_) | Input::ReadLeases { .. });
-        let will_wake =
-            || (needs_log && self.syncing.load(Ordering::SeqCst)) || self.late_wake.plan();
-        self.consensus.push_quietly(input, will_wake);
+        self.consensus.push_quietly(input, || self.late_wake.plan());
     }
 
     /// Sets the outlet for messages to peers. Returns false if there is one already.
@@ -93,7 +87,7 @@ impl Mailboxes {
         self.outlet.get().map(|outlet| with(&**outlet))
     }
 
-    /// Queues a message of a peer and wakes the consensus thread, even while the log is syncing.
+    /// Queues a message of a peer for the consensus thread.
     /// Returns false if the message was dropped because too many bytes are queued.
     pub fn receive(&self, message: Message) -> bool {
         let weight = weight(&message);
@@ -101,8 +95,7 @@ impl Mailboxes {
             self.peer_bytes.fetch_sub(weight, Ordering::Relaxed);
             return false;
         }
-        let input = Input::Peer(Box::new(message));
-        self.consensus.push_quietly(input, || self.late_wake.plan());
+        self.request(Input::Peer(Box::new(message)));
         true
     }
 

@@ -1,21 +1,16 @@
 //! The threads of the consensus actor, the log writer and the applier.
 //!
 //! A thread receives all messages of its mailbox, lets its actor handle them, and sends the outputs
-//! on. Requests are batched while the log is being synced: a write that arrives then does not wake
-//! the consensus thread, since the completion of the sync will. The keeper's thread is in
+//! on. The keeper's thread is in
 //! [`crate::store_thread`].
 
 use crate::clock::SystemClock;
 use crate::fatal;
-use crate::hand_over::hand_over;
-use crate::held_commits::HeldCommits;
 use crate::mailboxes::{Mail, Mailboxes, unpack};
 use crate::metrics::Metrics;
 use crate::steps;
 use crate::waiter::TaskWaiter;
-use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, limits};
 use tenet_disk::RealDisk;
@@ -24,18 +19,14 @@ use tenet_member::{
     LogWriter, Notice, Outputs, Waiter,
 };
 use tenet_proto::ApiError;
-use tenet_proto::raftpb::Entry;
 use tenet_raft::Role;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
 
 /// How often the applier gets the time.
 const TIME_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A batch that appends more entries counts as load, under which the consensus thread is woken later.
 const LIGHT_ENTRIES_MAX: usize = 8;
-/// Entries that cost the consensus thread less to free than to hand over.
-const FREED_ENTRIES_MAX: usize = 128;
 
 /// Advances the time of the lessor.
 pub(crate) struct LeaseTime {
@@ -67,7 +58,7 @@ pub(crate) fn run_consensus(
     tick: Duration,
     leases: &LeaseTime,
 ) {
-    let (mut inputs, mut commits) = (Vec::new(), HeldCommits::default());
+    let mut inputs = Vec::new();
     let start = Instant::now();
     let mut next_tick = start + tick;
     let mut next_time = start;
@@ -77,17 +68,19 @@ pub(crate) fn run_consensus(
     pass_on(out, mailboxes, metrics);
     loop {
         let until = next_tick.min(next_time);
-        let until = commits.deadline().map_or(until, |due| due.min(until));
+        let resumes = actor
+            .resumes_us()
+            .map(|us| start + Duration::from_micros(us));
+        let until = resumes.map_or(until, |due| due.min(until));
         mailboxes.consensus.receive(&mut inputs, Some(until));
         mailboxes.received(&inputs);
         let now = Instant::now();
         for input in &mut inputs {
-            match input {
-                Input::Propose(proposal) => proposal.waiter.propose(now),
-                Input::Peer(message) => commits.received(message),
-                _ => {}
+            if let Input::Propose(proposal) = input {
+                proposal.waiter.propose(now);
             }
         }
+        inputs.push(Input::Time((now - start).as_micros() as u64));
         if now >= next_time {
             let now_ms = (now - start).as_millis() as u64;
             mailboxes
@@ -110,21 +103,9 @@ pub(crate) fn run_consensus(
             // election timeout at once.
             next_tick = (next_tick + tick).max(now);
         }
-        if inputs
-            .iter()
-            .any(|input| matches!(input, Input::Appended(_)))
-        {
-            // Cleared before the mailbox is read again, so that no request is missed: see
-            // `request`.
-            mailboxes.syncing.store(false, Ordering::SeqCst);
-        }
         let stopping = inputs.iter().any(|input| matches!(input, Input::Stop));
         let mut out = Outputs::default();
         actor.handle(&mut inputs, &mut out);
-        commits.pass(&mut out.messages, now);
-        if stopping || !out.conf_states.is_empty() {
-            out.messages.extend(commits.clear());
-        }
         pass_on(out, mailboxes, metrics);
         if stopping {
             mailboxes.consensus.close();
@@ -149,14 +130,15 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
     if !out.appends.is_empty() {
         let entries: usize = out.appends.iter().map(|some| some.entries.len()).sum();
         mailboxes.late_wake.set_loaded(entries > LIGHT_ENTRIES_MAX);
-        mailboxes.syncing.store(true, Ordering::SeqCst);
         mailboxes.log.push_all(
             out.appends
                 .into_iter()
                 .map(|a| Mail::Message(LogInput::Append(a))),
         );
     }
-    send_applies(applies, mailboxes);
+    mailboxes
+        .applier
+        .push_all(applies.into_iter().map(Mail::Message));
     // The applier has to know the waiters first: a forwarded proposal could be committed before.
     if !out.messages.is_empty() {
         mailboxes.outlet(|outlet| outlet.send(out.messages));
@@ -183,30 +165,6 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             metrics.slow_read_indexes.add(1);
         }
         log_notice(&notice);
-    }
-    free_entries(out.forgotten, mailboxes);
-}
-
-/// Frees entries, on a worker if they are many: their memory has left the cache, so that costs as much as
-/// to order them.
-fn free_entries(runs: Vec<VecDeque<Entry>>, mailboxes: &Mailboxes) {
-    static HANDED_OVER: Semaphore = Semaphore::const_new(limits::FORGOTTEN_RUNS_HANDED_OVER_MAX);
-    if runs.iter().map(VecDeque::len).sum::<usize>() > FREED_ENTRIES_MAX {
-        let _workers = mailboxes.workers.as_ref().map(Handle::enter);
-        hand_over(&HANDED_OVER, move || drop(runs));
-    }
-}
-
-/// Sends inputs to the applier. The waiters of forwarded proposals alone do not wake its thread: it needs
-/// them only with their entries, or with the time at which they expire.
-fn send_applies(applies: Vec<ApplyInput<TaskWaiter>>, mailboxes: &Mailboxes) {
-    let only_waiters = applies
-        .iter()
-        .all(|input| matches!(input, ApplyInput::Awaited(_)));
-    let mail = applies.into_iter().map(Mail::Message);
-    match only_waiters {
-        true => mail.for_each(|mail| mailboxes.applier.push_quietly(mail, || true)),
-        false => mailboxes.applier.push_all(mail),
     }
 }
 
@@ -395,65 +353,5 @@ fn send_inputs(inputs: Vec<Input<TaskWaiter>>, urgent: bool, mailboxes: &Mailbox
         }
     } else {
         mailboxes.consensus.push_all(inputs);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tenet_member::LogAppend;
-    use tenet_proto::raftpb::HardState;
-
-    fn entries(count: usize, bytes: usize) -> Vec<Entry> {
-        let entry = Entry {
-            data: vec![0; bytes].into(),
-            ..Entry::default()
-        };
-        vec![entry; count]
-    }
-
-    #[tokio::test]
-    async fn a_worker_frees_many_forgotten_entries() {
-        let (mailboxes, metrics) = (Mailboxes::new(), Metrics::default());
-        for count in [FREED_ENTRIES_MAX, FREED_ENTRIES_MAX + 1] {
-            let mut out = Outputs::default();
-            out.forgotten.push(entries(count, 1).into());
-            let data = out.forgotten[0][0].data.clone();
-            pass_on(out, &mailboxes, &metrics);
-            assert_eq!(data.is_unique(), count == FREED_ENTRIES_MAX);
-            tokio::task::yield_now().await;
-            assert!(data.is_unique());
-        }
-    }
-
-    #[test]
-    fn a_read_does_not_wait_for_a_sync() {
-        let mailboxes = Mailboxes::new();
-        mailboxes.syncing.store(true, Ordering::SeqCst);
-        let deadline = Instant::now() + Duration::from_secs(60);
-        std::thread::scope(|threads| {
-            threads.spawn(|| mailboxes.consensus.receive(&mut Vec::new(), Some(deadline)));
-            while !mailboxes.consensus.is_sleeping() {
-                std::thread::sleep(Duration::from_millis(10));
-            }
-            mailboxes.request(Input::Read(TaskWaiter::new().0));
-        });
-        assert!(Instant::now() < deadline, "nothing has woken the thread");
-    }
-
-    #[test]
-    fn a_member_is_under_load_while_its_last_append_is_long() {
-        let (mailboxes, metrics) = (Mailboxes::new(), Metrics::default());
-        let long = Some(LIGHT_ENTRIES_MAX + 1);
-        for (count, is_loaded) in [(None, false), (long, true), (None, true), (Some(1), false)] {
-            let mut out = Outputs::default();
-            out.appends.extend(count.map(|count| LogAppend {
-                position: None,
-                hard_state: HardState::default(),
-                entries: entries(count, 0),
-            }));
-            pass_on(out, &mailboxes, &metrics);
-            assert_eq!(mailboxes.late_wake.is_loaded(), is_loaded);
-        }
     }
 }

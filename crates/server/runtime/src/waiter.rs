@@ -1,19 +1,15 @@
 //! The waiter of a task, through which an actor wakes it with its result.
 
-use crate::hand_over::{hand_over, hand_over_long};
+use crate::hand_over::hand_over_long;
 use crate::steps::{self, Steps};
 use std::sync::Arc;
 use std::time::Instant;
-use tenet_base::limits::BATCHES_HANDED_OVER_MAX;
-use tenet_member::{Completions, Outcome, UnreadValues, Waiter};
+use tenet_member::{Outcome, UnreadValues, Waiter};
 use tenet_proto::ApiError;
-use tenet_state::{ExportJob, LeaseKeys};
-use tokio::sync::{Semaphore, oneshot};
+use tenet_state::{ExportJob, LeaseKeys, Response};
+use tokio::sync::oneshot;
 
-/// From this number of entries on, a task completes their waiters. For fewer it would cost more than
-/// it takes from the applier.
-const HANDED_OVER_ENTRIES_MIN: usize = 4;
-/// The same for the keys of a lease, which a blocking thread lists.
+/// From this number on, a blocking thread lists the keys of a lease.
 const HANDED_OVER_KEYS_MIN: usize = 256;
 
 type Unread = Option<Arc<UnreadValues>>;
@@ -83,18 +79,12 @@ impl Waiter for TaskWaiter {
         self.sender.is_closed()
     }
 
-    /// Hands them to a worker. That is one wake-up for the applier, and a connection finds all its
-    /// results when it runs.
-    fn complete_all(completions: Completions<Self>) {
-        let (entries, committed) = (completions.entries(), steps::batch_taken());
-        let deliver = move || {
-            completions
-                .deliver_unread(|waiter, result, unread| waiter.answer(result, unread, committed))
-        };
-        match entries >= HANDED_OVER_ENTRIES_MIN {
-            true => hand_over(&HANDED_OVER, deliver),
-            false => deliver(),
-        }
+    fn complete_unread(self, response: Response, unread: Arc<UnreadValues>) {
+        self.answer(
+            Ok(Outcome::Applied(response)),
+            Some(unread),
+            steps::batch_taken(),
+        );
     }
 
     fn complete_export(self, job: ExportJob) {
@@ -110,9 +100,6 @@ impl Waiter for TaskWaiter {
         }
     }
 }
-
-/// The writes of other members keep coming while the workers of this one are overloaded.
-static HANDED_OVER: Semaphore = Semaphore::const_new(BATCHES_HANDED_OVER_MAX);
 
 #[cfg(test)]
 mod tests {

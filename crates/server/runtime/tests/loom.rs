@@ -34,7 +34,6 @@ mod sync {
 mod mailbox;
 
 use loom::sync::Arc;
-use loom::sync::atomic::{AtomicBool, Ordering};
 use loom::thread;
 use mailbox::Mailbox;
 
@@ -72,36 +71,18 @@ fn a_sleeper_is_woken_for_each_message() {
     });
 }
 
-/// While the log writer has an append of the consensus thread, a request does not wake that thread,
-/// since the completion of the append will. It must wake it if the completion was received already.
+/// A sender that finds the receiver awake does not wake it, as `LateWake` does.
 #[test]
-fn a_quiet_message_is_seen_with_the_end_of_the_append_or_wakes_by_itself() {
-    const APPENDED: u32 = 1;
-    const REQUEST: u32 = 2;
+fn a_message_for_a_receiver_that_is_awake_needs_no_wake_up() {
     model(|| {
         let mailbox = Arc::new(Mailbox::new());
-        let syncing = Arc::new(AtomicBool::new(true));
-        let log = {
+        let senders = [1, 2].map(|message| {
             let mailbox = Arc::clone(&mailbox);
-            thread::spawn(move || mailbox.push(APPENDED))
-        };
-        let client = {
-            let (mailbox, syncing) = (Arc::clone(&mailbox), Arc::clone(&syncing));
-            thread::spawn(move || {
-                mailbox.push_quietly(REQUEST, || syncing.load(Ordering::SeqCst));
-            })
-        };
-        let (mut seen, mut batch) = (0, Vec::new());
-        while seen != APPENDED + REQUEST {
-            mailbox.receive(&mut batch, None);
-            for message in batch.drain(..) {
-                seen += message;
-                if message == APPENDED {
-                    syncing.store(false, Ordering::SeqCst);
-                }
-            }
+            thread::spawn(move || mailbox.push_quietly(message, || !mailbox.is_sleeping()))
+        });
+        assert_eq!(receive(&mailbox, 2).len(), 2);
+        for sender in senders {
+            sender.join().expect("no panic");
         }
-        log.join().expect("no panic");
-        client.join().expect("no panic");
     });
 }

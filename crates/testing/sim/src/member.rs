@@ -691,6 +691,11 @@ impl SimMember {
         (self.scrubbed.0, &self.scrubbed.1)
     }
 
+    /// Gives the consensus actor the time of the last tick. From then on it holds commits back.
+    pub(crate) fn time_consensus(&mut self) {
+        self.to_consensus.push(Input::Time(1_000 * self.now_ms));
+    }
+
     /// Advances the time of the applier only.
     pub fn pass_time(&mut self, now_ms: u64) {
         self.to_applier.push(ApplyInput::Time(now_ms));

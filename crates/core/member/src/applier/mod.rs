@@ -31,7 +31,7 @@ use crate::space::SpaceReport;
 use crate::store_jobs::{Abandoned, StoreJob};
 use crate::unread::UnreadValues;
 use crate::v2_store;
-use crate::waiter::{Completions, Outcome, Waiter};
+use crate::waiter::{Outcome, Waiter};
 use alarms::Alarms;
 use bytes::Bytes;
 use compactions::Compactions;
@@ -40,7 +40,6 @@ use reads::WaitingReads;
 use schedule::Schedule;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tenet_base::cache_lines::prefetch_spare;
 use tenet_base::{Index, LeaseId, MemberId, Term, limits};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::ApiError;
@@ -50,7 +49,7 @@ use tenet_proto::prost;
 use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
-use tenet_state::{Authorized, Fatal, Response, State};
+use tenet_state::{Authorized, Fatal, State};
 
 /// Most entries applied between two publications.
 const PUBLISH_ENTRIES: usize = 512;
@@ -84,9 +83,9 @@ pub struct Applier<W> {
     /// Bytes of entries applied since the last urgent report to the consensus actor.
     unreported_bytes: u64,
     /// Results to be returned after the next publication.
-    completions: Completions<W>,
-    /// Whether any of them has placeholders.
-    has_unread: bool,
+    results: Vec<(W, Result<Outcome, ApiError>, Option<Permit>)>,
+    /// Entries applied since the last publication.
+    unpublished: usize,
     /// Waiters found by the id of the request.
     awaited: AwaitedProposals<W>,
     /// Waiters of configuration changes, completed once the core has applied the change, too.
@@ -124,8 +123,8 @@ impl<W: Waiter> Applier<W> {
             stuck: false,
             failed: false,
             unreported_bytes: 0,
-            completions: Completions::default(),
-            has_unread: false,
+            results: Vec::new(),
+            unpublished: 0,
             awaited: AwaitedProposals::new(options.request_ms),
             changed: Vec::new(),
             lease_keys: Vec::new(),
@@ -341,10 +340,6 @@ impl<W: Waiter> Applier<W> {
             entries.len(),
             locals.len()
         );
-        let results = locals.iter().flatten().count().min(PUBLISH_ENTRIES);
-        self.completions.results.reserve(results);
-        self.completions.requests.reserve(results);
-        self.completions.payloads.reserve(results);
         self.backlog.extend(entries.into_iter().zip(locals));
         if self.stuck {
             self.fail_backlog();
@@ -353,15 +348,14 @@ impl<W: Waiter> Applier<W> {
 
     fn apply_backlog(&mut self, out: &mut ApplyOutputs<W>) {
         while !self.unconfigured && !self.failed && !self.stuck {
-            if self.completions.entries.is_multiple_of(PREFETCH_KEYS_MAX) {
+            if self.unpublished.is_multiple_of(PREFETCH_KEYS_MAX) {
                 self.prefetch();
             }
             let Some((entry, local)) = self.backlog.pop_front() else {
                 break;
             };
-            let (is_local, added) = (local.is_some(), self.state.added_entries());
+            let added = self.state.added_entries();
             match self.apply(&entry, local, out) {
-                Ok(()) if is_local => self.completions.payloads.push(entry.data),
                 Ok(()) => {}
                 Err(reason @ StopReason::State(Fatal::Unreadable { .. })) => {
                     self.backlog.push_front((entry, None));
@@ -376,12 +370,12 @@ impl<W: Waiter> Applier<W> {
             }
             self.compactions
                 .count(self.state.added_entries().saturating_sub(added));
-            self.completions.entries += 1;
-            if self.completions.entries == PUBLISH_ENTRIES {
+            self.unpublished += 1;
+            if self.unpublished == PUBLISH_ENTRIES {
                 self.publish(out);
             }
         }
-        if self.completions.entries > 0 {
+        if self.unpublished > 0 {
             self.publish(out);
         }
     }
@@ -481,9 +475,7 @@ impl<W: Waiter> Applier<W> {
             entry.index()
         );
         let waiter = Some((local.waiter, Some(local.permit)));
-        self.apply_decoded(entry, &local.request, waiter, out)?;
-        self.completions.requests.push(local.request);
-        Ok(())
+        self.apply_decoded(entry, &local.request, waiter, out)
     }
 
     fn apply_decoded(
@@ -498,7 +490,7 @@ impl<W: Waiter> Applier<W> {
             Some(_) => self.state.apply_unread(index, term, request),
             None => self.state.apply_unasked(index, term, request),
         };
-        let mut applied = match applied {
+        let applied = match applied {
             Ok(applied) => applied,
             Err(fatal) => {
                 if let Some((waiter, _)) = waiter {
@@ -525,10 +517,6 @@ impl<W: Waiter> Applier<W> {
             .as_ref()
             .is_some_and(|compaction| compaction.physical);
         if let Some((waiter, permit)) = waiter {
-            self.has_unread |= applied
-                .result
-                .as_mut()
-                .is_ok_and(Response::has_placeholders);
             let result = match applied.result {
                 Err(ApiError::AuthOldRevision) => Ok(Outcome::Outdated(entry.data.clone())),
                 result => result.map(Outcome::Applied),
@@ -549,9 +537,8 @@ impl<W: Waiter> Applier<W> {
     ) {
         match result {
             Ok(outcome) if physical => self.settle(waiter, outcome),
-            result => self.completions.results.push((waiter, result, permit)),
+            result => self.results.push((waiter, result, permit)),
         }
-        prefetch_spare(&mut self.completions.results, 1);
     }
 
     fn apply_conf_change(
@@ -572,7 +559,7 @@ impl<W: Waiter> Applier<W> {
             }
             Err(error) => {
                 let answer = pending.map(|found| (found.waiter, Err(error), found.permit));
-                self.completions.results.extend(answer);
+                self.results.extend(answer);
             }
         }
         // A rejected change does not concern the core.
@@ -595,20 +582,38 @@ impl<W: Waiter> Applier<W> {
         self.progress
             .set_compacting(self.state.compaction_pending());
         self.progress.set_applied(self.applied);
-        // Not always: the last holder of a view frees its nodes, which is cheapest here.
-        if std::mem::take(&mut self.has_unread) {
-            self.completions.unread = Some(Arc::new(UnreadValues {
-                view: Arc::clone(self.state.views().load().keys(Authorized::internal())),
-                progress: Arc::clone(&self.progress),
-            }));
-        }
-        std::mem::take(&mut self.completions).complete();
+        self.unpublished = 0;
+        self.complete_writes();
         self.release_reads();
         out.inputs.push(Input::Applied(self.applied));
         out.inputs.extend(self.effects.resume_leases());
         if self.unreported_bytes >= limits::APPLY_BYTES_MAX / 4 {
             self.unreported_bytes = 0;
             out.urgent = true;
+        }
+    }
+
+    fn complete_writes(&mut self) {
+        // Only made if it is needed: the last holder of a view frees its nodes, which is cheapest here.
+        let mut unread = None;
+        let values = || {
+            let view = Arc::clone(self.state.views().load().keys(Authorized::internal()));
+            Arc::new(UnreadValues {
+                view,
+                progress: Arc::clone(&self.progress),
+            })
+        };
+        for (waiter, mut result, _permit) in self.results.drain(..) {
+            let has_placeholders = match &mut result {
+                Ok(Outcome::Applied(response)) => response.has_placeholders(),
+                _ => false,
+            };
+            match result {
+                Ok(Outcome::Applied(response)) if has_placeholders => {
+                    waiter.complete_unread(response, Arc::clone(unread.get_or_insert_with(values)));
+                }
+                result => waiter.complete(result),
+            }
         }
     }
 

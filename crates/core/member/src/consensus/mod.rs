@@ -18,6 +18,7 @@
 mod acks;
 mod appends;
 mod catching_up;
+mod held_commits;
 mod leader_contact;
 mod proposals;
 #[cfg(test)]
@@ -38,6 +39,7 @@ use acks::Acks;
 use appends::Appends;
 use bytes::Bytes;
 use catching_up::CatchingUp;
+use held_commits::HeldCommits;
 use leader_contact::LeaderContact;
 use proposals::Proposals;
 use std::sync::Arc;
@@ -89,6 +91,9 @@ pub struct Consensus<W> {
     raft: Raft<MemoryLog>,
     appends: Appends,
     acks: Acks,
+    held_commits: HeldCommits,
+    /// The last [`Input::Time`]. Without it no commit is held.
+    now_us: Option<u64>,
     /// A sole voter campaigns at once instead of waiting for an election timeout.
     eager: bool,
     progress: Arc<Progress>,
@@ -131,6 +136,8 @@ impl<W: Waiter> Consensus<W> {
             raft: raft.with_short_reads(),
             appends: Appends::default(),
             acks: Acks::default(),
+            held_commits: HeldCommits::default(),
+            now_us: None,
             eager: options.eager,
             progress,
             request_ticks: options.request_ticks,
@@ -192,10 +199,24 @@ impl<W: Waiter> Consensus<W> {
         let is_dropped = |message: &mut Message| !self.acks.admit(message, is_overfull);
         let dropped = out.messages.extract_if(messages_before.., is_dropped);
         dropped.for_each(drop);
+        self.hold_commits(out);
         self.warn_if_overfull(out);
         let just_applied = self.applied.get() - applied_before.get();
-        self.unfreed.take_some(just_applied, &mut out.forgotten);
+        self.unfreed.free_some(just_applied);
         self.publish_progress();
+    }
+
+    fn hold_commits(&mut self, out: &mut Outputs<W>) {
+        let Some(now_us) = self.now_us else { return };
+        self.held_commits.pass(&mut out.messages, now_us);
+        if !out.conf_states.is_empty() {
+            out.messages.extend(self.held_commits.clear());
+        }
+    }
+
+    /// When the actor needs the next [`Input::Time`], if it holds a commit back.
+    pub fn resumes_us(&self) -> Option<u64> {
+        self.held_commits.deadline()
     }
 
     fn carry_out_all(&mut self, out: &mut Outputs<W>) {
@@ -253,6 +274,7 @@ impl<W: Waiter> Consensus<W> {
                 waiter,
             } => self.read_leases(&leases, witness, waiter, out),
             Input::Tick => self.on_tick(out),
+            Input::Time(now_us) => self.now_us = Some(now_us),
             Input::Advance(ticks) => (0..ticks).for_each(|_| self.raft.tick()),
             Input::TakePart => self.holds_back = false,
             // Dropped as if it had been lost.
@@ -298,6 +320,7 @@ impl<W: Waiter> Consensus<W> {
     /// is no leader or a transfer is under way: the core would drop them, and their clients would
     /// time out.
     fn on_message(&mut self, message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
+        self.held_commits.received(&message);
         if proposed_in(&message).next().is_some() && self.is_overfull() {
             return;
         }
@@ -581,6 +604,7 @@ impl<W: Waiter> Consensus<W> {
 
     fn stop(&mut self, out: &mut Outputs<W>) {
         self.stopped = true;
+        out.messages.extend(self.held_commits.clear());
         let delayed = self.store_lag.take_writes(u64::MAX);
         self.queue(delayed);
         self.proposals.stop(out);

@@ -1,7 +1,7 @@
 //! Entries that have left the log and still take memory.
 //!
 //! Millions may have been kept for a follower. To free them at once would stall a thread, so each batch of
-//! the actor passes some on.
+//! the actor frees some.
 
 use std::collections::VecDeque;
 use tenet_base::Index;
@@ -22,15 +22,30 @@ impl Unfreed {
         Ok(())
     }
 
-    /// Passes on a step more than were just applied, so that they do not pile up under any load.
-    pub(super) fn take_some(&mut self, just_applied: u64, into: &mut Vec<VecDeque<Entry>>) {
+    /// Frees a step more than were just applied, so that they do not pile up under any load.
+    pub(super) fn free_some(&mut self, just_applied: u64) {
         let mut left = (just_applied + STEP_ENTRIES) as usize;
         while let Some(run) = self.0.pop_if(|run| run.len() <= left) {
             left -= run.len();
-            into.push(run);
         }
         if let Some(run) = self.0.last_mut() {
-            into.push(run.drain(..left).collect());
+            run.drain(..left);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_entries_are_freed_in_steps_that_outpace_the_writes() {
+        let run = |count: u64| VecDeque::from(vec![Entry::default(); count as usize]);
+        let mut unfreed = Unfreed(vec![run(2 * STEP_ENTRIES), run(10)]);
+        let left = [7, 0, 0].map(|just_applied| {
+            unfreed.free_some(just_applied);
+            unfreed.0.iter().map(VecDeque::len).sum::<usize>() as u64
+        });
+        assert_eq!(left, [STEP_ENTRIES + 3, 3, 0]);
     }
 }

@@ -8,9 +8,9 @@ use tenet_base::disk::{
 };
 use tenet_base::memory_disk::MemoryDisk;
 use tenet_member::{
-    Applier, ApplyInput, ApplyOutputs, AuthInfo, Booted, Completions, Consensus, Founder, Frontend,
-    Input, Keeper, KeeperInput, KeeperOutputs, LogInput, LogOutputs, LogWriter, Options, Outcome,
-    Outputs, Proposal, StoreJob, Waiter, Write, boot,
+    Applier, ApplyInput, ApplyOutputs, AuthInfo, Booted, Consensus, Founder, Frontend, Input,
+    Keeper, KeeperInput, KeeperOutputs, LogInput, LogOutputs, LogWriter, Options, Outcome, Outputs,
+    Proposal, StoreJob, Waiter, Write, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::PutRequest;
@@ -30,10 +30,8 @@ impl Waiter for Named {
         self.1.lock().unwrap().push((self.0, result.map(|_| ())));
     }
 
-    fn complete_all(completions: Completions<Self>) {
-        completions.deliver_unread(|Named(name, answers), result, unread| {
-            Named(unread.map_or(name, |_| UNREAD), answers).complete(result);
-        });
+    fn complete_unread(self, response: tenet_state::Response, _: Arc<tenet_member::UnreadValues>) {
+        Named(UNREAD, self.1).complete(Ok(Outcome::Applied(response)));
     }
 }
 

@@ -91,8 +91,9 @@ pub struct Settings {
     pub(super) decides_version: bool,
     /// The leader compacts what is a second old.
     compacts: bool,
-    /// Back-pressure and the budget of background work act at the few bytes of a simulation.
-    is_throttled: bool,
+    /// Back-pressure and the budget of background work act at the few bytes of a simulation, and
+    /// leaders hold commits back.
+    pub(super) is_throttled: bool,
     /// Requests per thousand steps.
     pub(super) requests: u64,
     /// Faults per ten thousand steps.

@@ -8,13 +8,14 @@
 //! another does. To delay or drop a message is always safe in Raft.
 //!
 //! Invariants: a follower that has just forwarded a write or a read gets its announcements at once. None
-//! is held for longer than [`HOLD`], or behind a later message to its follower.
+//! is held for longer than [`HOLD_US`], or behind a later message to its follower. Times are in
+//! microseconds.
 
-use std::time::{Duration, Instant};
-use tenet_base::limits::RAFT_COMMIT_HELD_US_MAX;
 use tenet_proto::raftpb::{Message, MessageType};
 
-const HOLD: Duration = Duration::from_micros(RAFT_COMMIT_HELD_US_MAX);
+/// The longest wait for the next append. Watches and serializable reads on a follower can be behind by
+/// that much more.
+const HOLD_US: u64 = 500;
 /// How many announcements in a row an append must have followed, before the next is held. The number
 /// doubles when one was held in vain: the next write may have waited for a watch on that follower.
 const STREAK_MIN: u32 = 8;
@@ -22,13 +23,13 @@ const STREAK_MAX: u32 = 1_024;
 
 /// The announcements to all followers.
 #[derive(Debug, Default)]
-pub(crate) struct HeldCommits(Vec<Follower>);
+pub(super) struct HeldCommits(Vec<Follower>);
 
 #[derive(Debug)]
 struct Follower {
     id: u64,
     /// When an append is late for the first announcement since the last append.
-    due: Option<Instant>,
+    due: Option<u64>,
     held: Option<Message>,
     /// Announcements in a row that an append has followed in time.
     streak: u32,
@@ -37,7 +38,7 @@ struct Follower {
 
 impl HeldCommits {
     /// Notes a message of a peer.
-    pub(crate) fn received(&mut self, message: &Message) {
+    pub(super) fn received(&mut self, message: &Message) {
         let is_forwarded = is(message, MessageType::Prop) || is(message, MessageType::ReadIndex);
         let follower = self.0.iter_mut().find(|one| one.id == message.from);
         if let Some(follower) = follower.filter(|_| is_forwarded) {
@@ -46,7 +47,7 @@ impl HeldCommits {
     }
 
     /// Takes announcements out of the messages that are about to be sent, and adds those that are due.
-    pub(crate) fn pass(&mut self, messages: &mut Vec<Message>, now: Instant) {
+    pub(super) fn pass(&mut self, messages: &mut Vec<Message>, now: u64) {
         if self.0.is_empty() && !messages.iter().any(|one| is(one, MessageType::App)) {
             return;
         }
@@ -63,13 +64,13 @@ impl HeldCommits {
     }
 
     /// When [`HeldCommits::pass`] has to be called next.
-    pub(crate) fn deadline(&self) -> Option<Instant> {
+    pub(super) fn deadline(&self) -> Option<u64> {
         let holding = self.0.iter().filter(|one| one.held.is_some());
         holding.filter_map(|one| one.due).min()
     }
 
     /// Forgets the followers, and returns what was held for them.
-    pub(crate) fn clear(&mut self) -> impl Iterator<Item = Message> {
+    pub(super) fn clear(&mut self) -> impl Iterator<Item = Message> {
         self.0.drain(..).filter_map(|one| one.held)
     }
 
@@ -91,11 +92,11 @@ impl HeldCommits {
 }
 
 impl Follower {
-    fn pass(&mut self, message: Message, now: Instant, sent: &mut Vec<Message>) {
+    fn pass(&mut self, message: Message, now: u64, sent: &mut Vec<Message>) {
         if !is(&message, MessageType::App) {
             sent.extend(self.held.take());
         } else if message.entries.is_empty() {
-            self.due.get_or_insert(now + HOLD);
+            self.due.get_or_insert(now + HOLD_US);
             self.held = Some(message);
             return sent.extend(self.held.take_if(|_| self.streak < self.streak_needed));
         } else {
@@ -104,7 +105,7 @@ impl Follower {
         sent.push(message);
     }
 
-    fn appended(&mut self, now: Instant) {
+    fn appended(&mut self, now: u64) {
         match self.due.take() {
             Some(due) if now < due => self.streak = self.streak.saturating_add(1),
             Some(_) => self.streak = 0,
@@ -115,7 +116,7 @@ impl Follower {
         }
     }
 
-    fn release_if_due(&mut self, now: Instant, sent: &mut Vec<Message>) {
+    fn release_if_due(&mut self, now: u64, sent: &mut Vec<Message>) {
         if self.due.is_some_and(|due| now < due) {
             return;
         }
@@ -135,11 +136,11 @@ mod tests {
     use super::*;
     use tenet_proto::raftpb::Entry;
 
-    const SOON: Duration = Duration::from_micros(RAFT_COMMIT_HELD_US_MAX / 2);
+    const SOON: Duration = RAFT_COMMIT_HELD_US_MAX / 2;
 
     struct Leader {
         commits: HeldCommits,
-        now: Instant,
+        now: u64,
     }
 
     fn message(kind: MessageType, peer: u64, commit: u64) -> Message {
@@ -166,7 +167,7 @@ mod tests {
     impl Leader {
         /// One that has made so many writes in quick succession.
         fn after(writes: u32) -> Leader {
-            let (commits, now) = (HeldCommits::default(), Instant::now());
+            let (commits, now) = (HeldCommits::default(), 0);
             let mut leader = Leader { commits, now };
             for _ in 0..writes {
                 assert_eq!(leader.write(SOON), [2, 3]);
@@ -185,7 +186,7 @@ mod tests {
         fn write(&mut self, after: Duration) -> Vec<u64> {
             let appends = [2, 3].map(append);
             assert_eq!(self.send(after, &appends), appends);
-            let sent = self.send(5 * HOLD, &[2, 3].map(|to| announcement(to, 1)));
+            let sent = self.send(5 * HOLD_US, &[2, 3].map(|to| announcement(to, 1)));
             sent.iter().map(|message| message.to).collect()
         }
     }
@@ -194,7 +195,7 @@ mod tests {
     fn the_next_append_replaces_an_announcement_only_among_quick_writes() {
         let mut leader = Leader::after(STREAK_MIN);
         assert!((0..100).all(|_| leader.write(SOON).is_empty()));
-        assert!((0..100).all(|_| leader.write(HOLD) == [2, 3]));
+        assert!((0..100).all(|_| leader.write(HOLD_US) == [2, 3]));
         assert_eq!(leader.commits.deadline(), None);
     }
 
@@ -202,7 +203,7 @@ mod tests {
     fn the_newest_announcement_is_sent_when_the_first_is_due() {
         let mut leader = Leader::after(STREAK_MIN);
         leader.write(SOON);
-        let (due, newer) = (leader.now + HOLD, [2, 3].map(|to| announcement(to, 2)));
+        let (due, newer) = (leader.now + HOLD_US, [2, 3].map(|to| announcement(to, 2)));
         assert_eq!(leader.send(SOON, &newer), []);
         assert_eq!(leader.commits.deadline(), Some(due));
         assert_eq!(leader.send(due - leader.now, &[]), newer);
@@ -247,7 +248,7 @@ mod tests {
         for _ in 0..10 * STREAK_MAX {
             if leader.write(SOON).is_empty() {
                 delayed += 1;
-                assert_eq!(leader.send(HOLD, &[]).len(), 2);
+                assert_eq!(leader.send(HOLD_US, &[]).len(), 2);
             }
         }
         assert!((10..=20).contains(&delayed), "{delayed}");
