@@ -4,7 +4,6 @@
 //! (RFC 7519).
 
 use super::key::Key;
-use aws_lc_rs::error::Unspecified;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine as _};
 use serde_json::{Map, Value, json};
 
@@ -19,9 +18,12 @@ pub(super) struct Claims {
 }
 
 impl Claims {
-    /// Writes a token; `None` if the key only verifies.
-    pub(super) fn sign(&self, key: &Key, method: &str) -> Option<Result<String, Unspecified>> {
-        let header = json!({ "alg": method, "typ": "JWT" });
+    /// Writes a token.
+    ///
+    /// # Errors
+    /// The text for the client.
+    pub(super) fn sign(&self, key: &Key) -> Result<String, &'static str> {
+        let header = json!({ "alg": key.method.name, "typ": "JWT" });
         let claims = json!({
             "exp": self.expires,
             "revision": self.revision,
@@ -30,26 +32,21 @@ impl Claims {
         let [header, claims] = [header, claims].map(|part| BASE64.encode(part.to_string()));
         let message = format!("{header}.{claims}");
         let signature = key.sign(message.as_bytes())?;
-        Some(signature.map(|signature| format!("{message}.{}", BASE64.encode(signature))))
+        Ok(format!("{message}.{signature}"))
     }
 
     /// Reads a token and checks it as of `now`, in seconds since 1970.
     ///
     /// # Errors
     /// Why it is invalid, for the log.
-    pub(super) fn verify(
-        token: &str,
-        key: &Key,
-        method: &str,
-        now: u64,
-    ) -> Result<Claims, &'static str> {
+    pub(super) fn verify(token: &str, key: &Key, now: u64) -> Result<Claims, &'static str> {
         let (message, signature) = token.rsplit_once('.').ok_or("it has no signature")?;
         let (header, claims) = message.split_once('.').ok_or("it has no claims")?;
-        if object(header)?.get("alg").and_then(Value::as_str) != Some(method) {
+        if object(header)?.get("alg").and_then(Value::as_str) != Some(key.method.name) {
             return Err("it has another signing method");
         }
-        let signature = BASE64.decode(signature).map_err(|_| "it is malformed")?;
-        if !key.verifies(message.as_bytes(), &signature) {
+        let is_signed = key.verifies(message.as_bytes(), signature);
+        if !is_signed.ok_or("it is malformed")? {
             return Err("its signature is invalid");
         }
         let claims = object(claims)?;

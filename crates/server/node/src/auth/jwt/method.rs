@@ -1,9 +1,6 @@
 //! The signature methods of RFC 7518 and RFC 8037, and the keys that they need.
 
-use aws_lc_rs::hmac;
-use aws_lc_rs::signature::{
-    self as s, EcdsaSigningAlgorithm, EcdsaVerificationAlgorithm, RsaEncoding, RsaParameters,
-};
+use jsonwebtoken::Algorithm;
 use std::fmt;
 
 /// A signature method.
@@ -11,37 +8,15 @@ use std::fmt;
 pub(super) struct Method {
     /// Its name in the options and in the header of a token.
     pub(super) name: &'static str,
-    pub(super) algorithm: Algorithm,
-}
-
-/// How a method signs and verifies.
-#[derive(Debug)]
-pub(super) enum Algorithm {
-    /// With one secret.
-    Hmac(&'static hmac::Algorithm),
-    /// With a pair of keys.
-    Pair(PairAlgorithm),
-}
-
-/// An algorithm with a private and a public key.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum PairAlgorithm {
-    Rsa(&'static dyn RsaEncoding, &'static RsaParameters),
-    Ecdsa(&'static Curve),
-    Ed25519,
-}
-
-/// A curve for ECDSA.
-#[derive(Debug)]
-pub(super) struct Curve {
+    /// `None` for ES512, which the library lacks.
+    pub(super) algorithm: Option<Algorithm>,
     pub(super) key_type: KeyType,
-    pub(super) signing: &'static EcdsaSigningAlgorithm,
-    pub(super) verification: &'static EcdsaVerificationAlgorithm,
 }
 
 /// The type of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyType {
+    Secret,
     Rsa,
     P256,
     P384,
@@ -50,83 +25,35 @@ pub(super) enum KeyType {
     Other,
 }
 
-static P256: Curve = Curve {
-    key_type: KeyType::P256,
-    signing: &s::ECDSA_P256_SHA256_FIXED_SIGNING,
-    verification: &s::ECDSA_P256_SHA256_FIXED,
-};
-static P384: Curve = Curve {
-    key_type: KeyType::P384,
-    signing: &s::ECDSA_P384_SHA384_FIXED_SIGNING,
-    verification: &s::ECDSA_P384_SHA384_FIXED,
-};
-static P521: Curve = Curve {
-    key_type: KeyType::P521,
-    signing: &s::ECDSA_P521_SHA512_FIXED_SIGNING,
-    verification: &s::ECDSA_P521_SHA512_FIXED,
-};
-
 /// All methods.
 pub(super) static METHODS: [Method; 13] = [
-    rsa(
-        "RS256",
-        &s::RSA_PKCS1_SHA256,
-        &s::RSA_PKCS1_2048_8192_SHA256,
-    ),
-    rsa(
-        "RS384",
-        &s::RSA_PKCS1_SHA384,
-        &s::RSA_PKCS1_2048_8192_SHA384,
-    ),
-    rsa(
-        "RS512",
-        &s::RSA_PKCS1_SHA512,
-        &s::RSA_PKCS1_2048_8192_SHA512,
-    ),
-    rsa("PS256", &s::RSA_PSS_SHA256, &s::RSA_PSS_2048_8192_SHA256),
-    rsa("PS384", &s::RSA_PSS_SHA384, &s::RSA_PSS_2048_8192_SHA384),
-    rsa("PS512", &s::RSA_PSS_SHA512, &s::RSA_PSS_2048_8192_SHA512),
-    pair("ES256", PairAlgorithm::Ecdsa(&P256)),
-    pair("ES384", PairAlgorithm::Ecdsa(&P384)),
-    pair("ES512", PairAlgorithm::Ecdsa(&P521)),
-    pair("EdDSA", PairAlgorithm::Ed25519),
-    secret("HS256", &hmac::HMAC_SHA256),
-    secret("HS384", &hmac::HMAC_SHA384),
-    secret("HS512", &hmac::HMAC_SHA512),
+    method("RS256", Some(Algorithm::RS256), KeyType::Rsa),
+    method("RS384", Some(Algorithm::RS384), KeyType::Rsa),
+    method("RS512", Some(Algorithm::RS512), KeyType::Rsa),
+    method("PS256", Some(Algorithm::PS256), KeyType::Rsa),
+    method("PS384", Some(Algorithm::PS384), KeyType::Rsa),
+    method("PS512", Some(Algorithm::PS512), KeyType::Rsa),
+    method("ES256", Some(Algorithm::ES256), KeyType::P256),
+    method("ES384", Some(Algorithm::ES384), KeyType::P384),
+    method("ES512", None, KeyType::P521),
+    method("EdDSA", Some(Algorithm::EdDSA), KeyType::Ed25519),
+    method("HS256", Some(Algorithm::HS256), KeyType::Secret),
+    method("HS384", Some(Algorithm::HS384), KeyType::Secret),
+    method("HS512", Some(Algorithm::HS512), KeyType::Secret),
 ];
 
-const fn rsa(
-    name: &'static str,
-    encoding: &'static dyn RsaEncoding,
-    parameters: &'static RsaParameters,
-) -> Method {
-    pair(name, PairAlgorithm::Rsa(encoding, parameters))
-}
-
-const fn pair(name: &'static str, algorithm: PairAlgorithm) -> Method {
-    let algorithm = Algorithm::Pair(algorithm);
-    Method { name, algorithm }
-}
-
-const fn secret(name: &'static str, algorithm: &'static hmac::Algorithm) -> Method {
-    let algorithm = Algorithm::Hmac(algorithm);
-    Method { name, algorithm }
-}
-
-impl PairAlgorithm {
-    /// The type of key that it needs.
-    pub(super) fn key_type(self) -> KeyType {
-        match self {
-            PairAlgorithm::Rsa(..) => KeyType::Rsa,
-            PairAlgorithm::Ecdsa(curve) => curve.key_type,
-            PairAlgorithm::Ed25519 => KeyType::Ed25519,
-        }
+const fn method(name: &'static str, algorithm: Option<Algorithm>, key_type: KeyType) -> Method {
+    Method {
+        name,
+        algorithm,
+        key_type,
     }
 }
 
 impl fmt::Display for KeyType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            KeyType::Secret => "a secret",
             KeyType::Rsa => "an RSA key",
             KeyType::P256 => "an ECDSA key on the curve P-256",
             KeyType::P384 => "an ECDSA key on the curve P-384",

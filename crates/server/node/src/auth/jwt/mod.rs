@@ -5,6 +5,10 @@
 //! while tokens are used. If a new file is invalid, the old key stays in use. A new key is used at
 //! once, also for the tokens that were remembered.
 //!
+//! `jsonwebtoken` makes and verifies the signatures. This module has what the library lacks: ES512, all key
+//! forms that etcd reads, the check of a key at start-up, and etcd's rules for claims. The library's header type
+//! cannot name ES512, so [`claims`] also joins and splits the parts of a token.
+//!
 //! Invariant: neither a token nor a key is ever logged.
 
 mod claims;
@@ -82,10 +86,7 @@ impl Jwt {
             revision,
             expires: now.saturating_add(self.settings.ttl.as_secs()),
         };
-        let signed = claims.sign(&self.keyed.load().key, self.settings.method.name);
-        let token = signed
-            .ok_or("auth: token signing attempted with verify-only key")?
-            .map_err(|_| "auth: the key cannot sign a token")?;
+        let token = claims.sign(&self.keyed.load().key)?;
         tracing::debug!(
             "user-name" = user,
             revision,
@@ -112,7 +113,7 @@ impl Jwt {
         if let Some(who) = keyed.get(token, now) {
             return who;
         }
-        match Claims::verify(token, &keyed.key, self.settings.method.name, now) {
+        match Claims::verify(token, &keyed.key, now) {
             Ok(claims) => {
                 let who = AuthInfo::UserAt(claims.user.into(), claims.revision);
                 keyed.valid.insert(token, who.clone(), claims.expires);

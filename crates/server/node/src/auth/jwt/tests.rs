@@ -153,7 +153,7 @@ fn signed(jwt: &Jwt, header: &Value, claims: &Value) -> String {
     let [header, claims] = [header, claims].map(|part| BASE64.encode(part.to_string()));
     let message = format!("{header}.{claims}");
     let signature = jwt.keyed.load().key.sign(message.as_bytes());
-    format!("{message}.{}", BASE64.encode(signature.unwrap().unwrap()))
+    format!("{message}.{}", signature.unwrap())
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn claims_are_checked_as_in_etcd() {
     let header = json!({ "alg": "HS256" });
     let verify = |claims: Value| {
         let token = signed(&jwt, &header, &claims);
-        let claims = Claims::verify(&token, &jwt.keyed.load().key, "HS256", 100);
+        let claims = Claims::verify(&token, &jwt.keyed.load().key, 100);
         claims.map(|claims| (claims.user, claims.revision, claims.expires))
     };
     let alice = |expires| Ok(("alice".to_owned(), 7, expires));
