@@ -14,6 +14,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use prost::Message as _;
 use tenet_api::TracedCall;
 use tenet_base::limits::{
     SPANS_GROUP_CALLS, SPANS_GROUPED_REQUEST_BYTES_MAX, SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX,
@@ -26,7 +27,7 @@ use tonic::client::GrpcService as _;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-use super::otlp::resource_spans;
+use super::otlp;
 use super::responses::{Rejected, rejected, retry_after};
 use crate::config::TracingSettings;
 
@@ -143,7 +144,8 @@ impl Collector {
             body.extend(PREFIX);
         }
         let (service, instance) = (&self.settings.service_name, &self.settings.instance_id);
-        resource_spans(service, instance, body, |out| super::encode(group, out));
+        let request = otlp::request(service, instance, super::spans_of(group));
+        request.encode(body).expect("a vector grows");
         group.clear();
         if body.len() > SPANS_WAITING_BYTES_MAX {
             body.truncate(before);
@@ -257,7 +259,10 @@ impl Report {
                 error = error.message(),
                 "failed to send spans; check --distributed-tracing-address"
             ),
-            Ok(Some(Rejected { spans, reason })) => {
+            Ok(Some(Rejected {
+                rejected_spans: spans,
+                error_message: reason,
+            })) => {
                 let (logged, total) = &mut self.rejected;
                 *total = total.saturating_add(*spans);
                 if logged.is_none_or(|at| at.elapsed() >= LOG_AGAIN) {
@@ -303,7 +308,6 @@ fn headers(text: &str) -> HeaderMap {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use prost::Message as _;
     use tenet_api::{Call, Method, Origin};
     use tenet_proto::etcdserverpb::PutRequest;
 

@@ -11,10 +11,11 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use tenet_api::{StepTimes, TracedCall, Tracer, code_name};
 use tenet_base::Rng as _;
 use tenet_base::world::SplitMix64;
+use tenet_cli::log::Field;
 
 use crate::config::TracingSettings;
 use collector::Collector;
-use otlp::Span;
+use otlp::{Span, SpanMessage, attribute, text};
 
 const MILLION: u64 = 1_000_000;
 
@@ -53,21 +54,21 @@ impl Tracer for Spans {
     }
 }
 
-/// Appends the spans of calls.
-fn encode(calls: &[TracedCall], out: &mut Vec<u8>) {
+/// The spans of calls.
+fn spans_of(calls: &[TracedCall]) -> Vec<SpanMessage> {
+    let mut out = Vec::new();
     let (now, unix_now) = (Instant::now(), UNIX_EPOCH.elapsed().unwrap_or_default());
     for traced in calls {
         let start = unix_now.saturating_sub(now - traced.since);
-        let call = encode_call(traced, start, out);
+        let call = add_call(traced, start, &mut out);
         let Some((name, fields)) = traced.work() else {
             continue;
         };
         let work = child(&call, name);
-        work.encode(out, |attributes| {
-            for (name, value) in &fields {
-                attributes.add(name, value);
-            }
-        });
+        let attributes = fields
+            .into_iter()
+            .map(|(name, value)| attribute(name, value));
+        out.push(work.with(attributes.collect()));
         let mut start = work.start;
         let steps = traced.steps.iter().flat_map(StepTimes::in_order);
         for (name, took) in StepTimes::NAMES.into_iter().zip(steps) {
@@ -76,14 +77,15 @@ fn encode(calls: &[TracedCall], out: &mut Vec<u8>) {
                 took,
                 ..child(&work, name)
             };
-            step.encode(out, |_| {});
+            out.push(step.with(Vec::new()));
             start += took;
         }
     }
+    out
 }
 
 /// Appends the span of a whole call, and returns it.
-fn encode_call(traced: &TracedCall, start: Duration, out: &mut Vec<u8>) -> Span {
+fn add_call(traced: &TracedCall, start: Duration, out: &mut Vec<SpanMessage>) -> Span {
     let (call, code) = (&traced.call, traced.code as usize);
     let (row, client) = (call.method.description(), call.trace.as_deref());
     let new_trace = || u128::from(new_id()) << 64 | u128::from(new_id());
@@ -97,13 +99,13 @@ fn encode_call(traced: &TracedCall, start: Duration, out: &mut Vec<u8>) -> Span 
         took: traced.took,
         error: (code != 0).then(|| code_name(code)),
     };
-    span.encode(out, |attributes| {
-        attributes.text("rpc.system", "grpc");
-        attributes.text("rpc.service", row.service);
-        attributes.text("rpc.method", row.name);
-        attributes.number("rpc.grpc.status_code", code as i64);
-        attributes.text("client.address", &call.caller.address);
-    });
+    out.push(span.with(vec![
+        text("rpc.system", "grpc"),
+        text("rpc.service", row.service),
+        text("rpc.method", row.name),
+        attribute("rpc.grpc.status_code", Field::Int(code as i64)),
+        text("client.address", &call.caller.address),
+    ]));
     span
 }
 

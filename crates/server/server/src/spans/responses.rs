@@ -4,27 +4,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+pub(super) use opentelemetry_proto::tonic::collector::trace::v1::ExportTracePartialSuccess as Rejected;
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
 use prost::Message;
 use tonic::{Code, Status};
 
 /// The first wait before a request is repeated, and the longest, unless the collector asks for more.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
-
-/// `ExportTraceServiceResponse`.
-#[derive(Message)]
-struct Exported {
-    #[prost(message, optional, tag = "1")]
-    partial_success: Option<Rejected>,
-}
-
-/// `ExportTracePartialSuccess`. With a reason and no spans, it is a warning.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct Rejected {
-    #[prost(int64, tag = "1")]
-    pub(super) spans: i64,
-    #[prost(string, tag = "2")]
-    pub(super) reason: String,
-}
 
 /// `google.rpc.Status`.
 #[derive(Message)]
@@ -58,9 +44,12 @@ struct Delay {
     nanos: u32,
 }
 
-/// What the response to a successful request says was rejected. Those spans must not be sent again.
+/// What the response to a successful request says was rejected. Those spans must not be sent again. A reason
+/// without spans is a warning.
 pub(super) fn rejected(message: &[u8]) -> Option<Rejected> {
-    let rejected = Exported::decode(message).ok()?.partial_success;
+    let rejected = ExportTraceServiceResponse::decode(message)
+        .ok()?
+        .partial_success;
     rejected.filter(|rejected| *rejected != Rejected::default())
 }
 
