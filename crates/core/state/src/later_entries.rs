@@ -3,8 +3,7 @@
 //! There may be millions of leases and attached keys. The applier only takes a copy that shares its
 //! memory, and another thread encodes them.
 
-use crate::lease::Run;
-use crate::shared_map::SharedMap;
+use crate::lease::{Run, Times, each_lease};
 use std::sync::Arc;
 use tenet_base::LeaseId;
 use tenet_proto::leasepb;
@@ -16,8 +15,7 @@ pub(crate) type Entry = (Vec<u8>, Vec<u8>);
 #[derive(Clone, Debug)]
 pub(crate) enum LaterEntries {
     Encoded(Vec<Entry>),
-    /// The granted and the remaining time in seconds.
-    Leases(SharedMap<(i64, i64)>),
+    Leases(Times),
     LeasedKeys(Vec<Arc<Run>>),
 }
 
@@ -26,7 +24,7 @@ impl LaterEntries {
     pub(crate) fn encode(self) -> Box<dyn Iterator<Item = Entry> + Send> {
         match self {
             LaterEntries::Encoded(entries) => Box::new(entries.into_iter()),
-            LaterEntries::Leases(times_s) => Box::new(times_s.into_entries().map(lease_entry)),
+            LaterEntries::Leases(times_s) => Box::new(each_lease(times_s).map(lease_entry)),
             LaterEntries::LeasedKeys(runs) => Box::new(runs.into_iter().flat_map(|run| {
                 Vec::from_iter(run.entries().map(|(key, id)| (key.to_vec(), id_bytes(id))))
             })),
@@ -38,7 +36,7 @@ fn id_bytes(id: LeaseId) -> Vec<u8> {
     id.get().to_be_bytes().to_vec()
 }
 
-fn lease_entry((id, (ttl, remaining_ttl)): (LeaseId, (i64, i64))) -> Entry {
+fn lease_entry((id, ttl, remaining_ttl): (LeaseId, i64, i64)) -> Entry {
     let record = leasepb::Lease {
         id: id.get(),
         ttl,

@@ -29,7 +29,6 @@ mod outline;
 mod placeholders;
 mod quota;
 mod read;
-mod shared_map;
 mod state;
 mod tables;
 #[cfg(test)]

@@ -13,12 +13,12 @@ pub use attachments::LeaseKeys;
 pub(crate) use attachments::Run;
 
 use crate::later_entries::LaterEntries;
-use crate::shared_map::SharedMap;
 use attachments::Attachments;
 use bytes::Bytes;
 use run_set::RunSet;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use tenet_base::cores::{Cores, map_in_order};
 use tenet_base::{LeaseId, limits};
 use tenet_mvcc::View;
@@ -28,6 +28,26 @@ use tenet_store::Rev;
 
 /// Keys whose revisions one core looks up at a time.
 const RESTORED_TOGETHER: usize = if cfg!(test) { 50 } else { 4_096 };
+
+/// The granted and the remaining time of each lease in seconds, by [`bucket_key`]. A copy for [`LaterEntries`]
+/// costs nothing, since it shares the map's chunks. Small chunks waste little when most of their leases have ended.
+pub(crate) type Times = immutable_chunkmap::map::Map<u64, (i64, i64), 32>;
+
+/// Orders leases as etcd's bucket does: negative ids come last.
+fn bucket_key(id: LeaseId) -> u64 {
+    id.get().cast_unsigned()
+}
+
+/// The id, the granted and the remaining time of each lease. The map has no iterator that owns it, so each
+/// step searches behind the last id.
+pub(crate) fn each_lease(times_s: Times) -> impl Iterator<Item = (LeaseId, i64, i64)> {
+    let mut after = Bound::Unbounded;
+    std::iter::from_fn(move || {
+        let (&key, &(ttl_s, remaining_s)) = times_s.range((after, Bound::Unbounded)).next()?;
+        after = Bound::Excluded(key);
+        Some((LeaseId(key.cast_signed()), ttl_s, remaining_s))
+    })
+}
 
 /// One lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,8 +65,7 @@ pub struct Lease {
 pub(crate) struct Leases {
     min_ttl_s: i64,
     by_id: BTreeMap<LeaseId, Keys>,
-    /// The granted and the remaining time of each lease, in a map that is copied for [`LaterEntries`].
-    times_s: SharedMap<(i64, i64)>,
+    times_s: Times,
     attachments: Attachments,
     restored: Restored,
 }
@@ -84,7 +103,7 @@ impl Leases {
         Leases {
             min_ttl_s,
             by_id: BTreeMap::new(),
-            times_s: SharedMap::new(),
+            times_s: Times::new(),
             attachments: Attachments::default(),
             restored: Restored::default(),
         }
@@ -109,7 +128,8 @@ impl Leases {
     pub(crate) fn restore(&mut self, id: LeaseId, ttl_s: i64, remaining_s: i64) -> i64 {
         let ttl_s = ttl_s.max(self.min_ttl_s);
         self.by_id.insert(id, Keys::default());
-        self.times_s.insert(id, (ttl_s, remaining_s));
+        self.times_s
+            .insert_cow(bucket_key(id), (ttl_s, remaining_s));
         ttl_s
     }
 
@@ -168,7 +188,8 @@ impl Leases {
         for checkpoint in &request.checkpoints {
             let (id, remaining_s) = (LeaseId(checkpoint.id), checkpoint.remaining_ttl);
             if let Some(ttl_s) = self.ttl_s(id) {
-                self.times_s.insert(id, (ttl_s, remaining_s));
+                self.times_s
+                    .insert_cow(bucket_key(id), (ttl_s, remaining_s));
             }
             if let Some(lease) = self
                 .by_id
@@ -184,7 +205,7 @@ impl Leases {
     /// detaches them.
     pub(crate) fn revoke(&mut self, id: LeaseId) -> Result<Vec<Bytes>, ApiError> {
         let keys = self.by_id.remove(&id).ok_or(ApiError::LeaseNotFound)?;
-        self.times_s.remove(id);
+        self.times_s.remove_cow(&bucket_key(id));
         Ok(self.attachments.of(id, &keys.runs).to_vec())
     }
 
@@ -261,7 +282,11 @@ impl Leases {
     pub(crate) fn get(&self, id: LeaseId) -> Option<&Lease> {
         let Keys { runs, sorted } = self.by_id.get(&id)?;
         let assemble = || {
-            let (ttl_s, remaining_s) = self.times_s.get(id).expect("the maps agree");
+            let (ttl_s, remaining_s) = self
+                .times_s
+                .get(&bucket_key(id))
+                .copied()
+                .expect("the maps agree");
             let keys = BTreeSet::from_iter(self.attachments.of(id, runs).to_vec());
             Box::new(Lease {
                 ttl_s,
@@ -279,13 +304,15 @@ impl Leases {
     }
 
     pub(crate) fn ttl_s(&self, id: LeaseId) -> Option<i64> {
-        self.times_s.get(id).map(|(ttl_s, _)| ttl_s)
+        self.times_s
+            .get(&bucket_key(id))
+            .copied()
+            .map(|(ttl_s, _)| ttl_s)
     }
 
     /// The id, the granted and the remaining time of each lease.
     pub(crate) fn times(&self) -> impl Iterator<Item = (LeaseId, i64, i64)> + use<> {
-        let all = self.times_s.clone().into_entries();
-        all.map(|(id, (ttl_s, remaining_s))| (id, ttl_s, remaining_s))
+        each_lease(self.times_s.clone())
     }
 
     pub(crate) fn keys(&self, id: LeaseId) -> Option<LeaseKeys> {
