@@ -7,11 +7,8 @@
 //! and the other attempts are canceled.
 //!
 //! There is no timeout here: the caller drops the future.
-//!
-//! [`owner`] finds the process behind a local port.
 
 mod listen;
-pub mod owner;
 mod tunnel;
 
 pub use listen::listen;

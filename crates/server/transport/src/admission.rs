@@ -4,7 +4,6 @@
 //! has only a few connections beyond it: probes and operators get through while another listener is
 //! full. Further connections wait in the accept queue of the kernel.
 
-use crate::process::descriptors;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_api::metrics::{Collectors, Page};
@@ -20,9 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// # Errors
 /// If the limit is not above the reserve. The text is etcd's.
 pub fn connections_max() -> Result<usize, String> {
-    let Some((_, limit)) = descriptors() else {
-        return Ok(usize::MAX);
-    };
+    let limit = tenet_process::descriptors_max();
     if limit <= DESCRIPTORS_RESERVED {
         return Err(format!(
             "file descriptor limit[{limit}] of etcd process is too low, and should be set higher \

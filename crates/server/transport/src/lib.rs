@@ -11,16 +11,14 @@ mod http;
 mod json;
 mod listen;
 mod pages;
-mod process;
 mod serve;
 
 pub use access::AccessRules;
 pub use admission::{connections_beside_store, connections_max};
 pub use grpc::GrpcOptions;
-pub use http::health_response;
+pub use http::{collect_process, health_response};
 pub use listen::{Connection, ListenError, Listener, SocketOptions};
 pub use pages::{PageBody, PageResponse, Pages};
-pub use process::collect_process;
 pub use serve::{Role, ServeOptions, Serving};
 
 #[cfg(test)]

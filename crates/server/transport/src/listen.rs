@@ -202,7 +202,7 @@ fn bind_tcp(url: &Url, options: SocketOptions) -> Result<Listener, ListenError> 
         address: url.host.clone(),
         reason: error_words(&error),
         owner: (error.kind() == io::ErrorKind::AddrInUse)
-            .then(|| tenet_dial::owner::listener(at.port()))
+            .then(|| tenet_process::listener(at.port()))
             .flatten(),
     };
     let listener = tenet_dial::listen(at, options.reuse_port)

@@ -17,6 +17,8 @@ pub(crate) enum RunError {
     Busy,
     #[error("failed to start the run: {0}")]
     Start(io::Error),
+    #[error("the file of this program was replaced or removed; restart the program to use the lab")]
+    Replaced,
     #[error("the run took longer than {0} s; shorten the input")]
     Time(u64),
     #[error("the run failed because of a bug in the lab: {0}")]
@@ -55,8 +57,13 @@ impl Runner {
 }
 
 async fn compute(input: &[u8], gzip: bool) -> Result<Bytes, RunError> {
-    // The program that is running now, even if its file was replaced since it started.
-    let mut command = Command::new("/proc/self/exe");
+    // Once the program's file is replaced, Linux reports its path with " (deleted)" at the end. So this
+    // never runs another version, whose traces the pages of this version might not understand.
+    let program = std::env::current_exe().map_err(RunError::Start)?;
+    if !program.try_exists().map_err(RunError::Start)? {
+        return Err(RunError::Replaced);
+    }
+    let mut command = Command::new(program);
     command.arg0("tenet").args(["lab", "--json", "-"]);
     if gzip {
         command.arg("--gzip");

@@ -85,7 +85,9 @@ fn run(options: &Options) -> Result<bool, String> {
             good &= try_mutations(&history, options.pick, folder)?;
         }
     }
-    println!("peak memory: {}", memory());
+    if let Some(memory) = tenet_process::Process::own().and_then(|own| own.memory()) {
+        println!("peak memory: {} kB", memory.resident_peak_kib);
+    }
     Ok(good)
 }
 
@@ -153,11 +155,4 @@ fn try_mutations(good: &History, pick: u64, folder: &Path) -> Result<bool, Strin
         noticed &= first.is_some();
     }
     Ok(noticed)
-}
-
-/// The peak resident memory of this process, from Linux.
-fn memory() -> String {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    line.map_or("unknown".into(), |line| line.trim().to_owned())
 }

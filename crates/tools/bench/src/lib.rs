@@ -23,7 +23,6 @@ mod login;
 mod options;
 mod pace;
 mod pages;
-mod process;
 mod progress;
 mod queue;
 mod report;

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
+use tenet_process::{Memory, Process};
 
 use crate::BenchError;
 use crate::describe::Describe;
@@ -19,7 +20,6 @@ use crate::gateway;
 use crate::login;
 use crate::options::{Common, Load};
 use crate::pace::{Extent, Pace};
-use crate::process::{Memory, Process};
 use crate::progress::Progress;
 use crate::wire::{CallError, Connection};
 use crate::workload::Workload;
@@ -162,13 +162,12 @@ impl Meter {
     pub(crate) fn start(server_ids: &[String]) -> Result<Meter, BenchError> {
         let mut server = Vec::new();
         for id in server_ids {
-            let process = Process::with_id(id);
-            let cpu_us = process.cpu_us();
-            let cpu_us = cpu_us.ok_or_else(|| BenchError::NoProcess(id.clone()))?;
-            server.push((process, cpu_us));
+            let process = id.parse().ok().and_then(Process::with_id);
+            let started = process.and_then(|process| process.cpu_us().map(|us| (process, us)));
+            server.push(started.ok_or_else(|| BenchError::NoProcess(id.clone()))?);
         }
         Ok(Meter {
-            client_cpu_us: Process::own().cpu_us(),
+            client_cpu_us: Process::own().and_then(|own| own.cpu_us()),
             started: Instant::now(),
             server,
         })
@@ -184,7 +183,7 @@ impl Meter {
             })
         });
         let server = uses.reduce(|one, other| Some(one?.and(&other?))).flatten();
-        let own_cpu_us = Process::own().cpu_us();
+        let own_cpu_us = Process::own().and_then(|own| own.cpu_us());
         Outcome {
             tally,
             elapsed,

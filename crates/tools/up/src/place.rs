@@ -161,7 +161,7 @@ fn take(plan: Plan) -> Result<Vec<TcpListener>, UpError> {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|_| UpError::Port {
             port,
             member: at + 1,
-            owner: tenet_dial::owner::listener(port),
+            owner: tenet_process::listener(port),
         })
     };
     let ports = ports(plan).into_iter().enumerate();

@@ -84,7 +84,7 @@ async fn is_cut(port: u16, to: usize, ports: Ports, ends: &mut watch::Receiver<V
     if cut.is_empty() {
         return false;
     }
-    let look_up = move || tenet_dial::owner::opener(port, ports.peer, &cut).is_some();
+    let look_up = move || tenet_process::opener(port, ports.peer, &cut).is_some();
     // If the lookup fails, the connection counts as one of a member that is not cut off.
     tokio::task::spawn_blocking(look_up).await.unwrap_or(false)
 }

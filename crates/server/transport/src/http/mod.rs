@@ -10,7 +10,6 @@ use crate::access::AccessRules;
 use crate::grpc::Phase;
 use crate::json::{JsonCalls, Session, is_call};
 use crate::pages::{self, Pages};
-use crate::process::collect_process;
 pub(crate) use body::{HttpBody, discard};
 use bytes::Bytes;
 use health::HealthMetrics;
@@ -262,6 +261,16 @@ impl<B: Backend> Http<B> {
                 answer.headers_mut().insert(CONTENT_ENCODING, gzip);
                 answer
             }
+        }
+    }
+}
+
+/// Writes the metrics of this process.
+pub fn collect_process(page: &mut Page) {
+    for tenet_process::Metric { name, help, value } in tenet_process::metrics() {
+        match name.ends_with("_total") {
+            true => page.counters(name, help).row(&[], value),
+            false => page.gauge(name, help, value),
         }
     }
 }
