@@ -10,7 +10,7 @@
 
 use crate::Mvcc;
 use crate::hash::CompactionHashes;
-use crate::index::{Entry, Paths, Tree};
+use crate::index::{Entry, Paths, TreeWriter};
 use crate::record::{self, Numbers, Parts};
 use tenet_base::disk::{DiskError, Scratch};
 use tenet_base::limits::SNAPSHOT_UNWRITTEN_BYTES_MAX;
@@ -31,7 +31,7 @@ pub enum ImportError {
 /// An import in progress.
 #[derive(Debug, Default)]
 pub struct Import {
-    tree: Tree,
+    tree: TreeWriter,
     paths: Paths,
     store: Store,
     last: Rev,

@@ -1,7 +1,7 @@
 //! The writer's side of the key-value store.
 
 use crate::hash::CompactionHashes;
-use crate::index::{IndexStats, PREFETCH_KEYS_MAX, Paths, Tree};
+use crate::index::{IndexStats, PREFETCH_KEYS_MAX, Paths, TreeWriter};
 use crate::index_file::IndexWriter;
 use crate::maintain::Maintenance;
 use crate::txn::WriteTxn;
@@ -19,7 +19,7 @@ use tenet_store::{
 /// The writer's side of the key-value store, owned by the applier.
 #[derive(Debug)]
 pub struct Mvcc {
-    pub(crate) tree: Tree,
+    pub(crate) tree: TreeWriter,
     /// Where the keys that are written next probably are.
     pub(crate) paths: Paths,
     pub(crate) store: Store,
@@ -56,10 +56,15 @@ impl Mvcc {
     /// An empty key-value store: at revision 1, never compacted.
     #[must_use]
     pub fn new(store: Store) -> Self {
-        Self::from_parts(Tree::default(), store, 1, -1)
+        Self::from_parts(TreeWriter::default(), store, 1, -1)
     }
 
-    pub(crate) fn from_parts(tree: Tree, mut store: Store, revision: i64, compacted: i64) -> Self {
+    pub(crate) fn from_parts(
+        tree: TreeWriter,
+        mut store: Store,
+        revision: i64,
+        compacted: i64,
+    ) -> Self {
         store.set_hint_of(crate::record::hint);
         let view = View {
             tree: tree.share(),

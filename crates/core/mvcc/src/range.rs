@@ -380,7 +380,7 @@ mod tests {
 
     /// The result of `read`, and the lookups that it took.
     fn counted<T>(cold: Option<i64>, read: impl Fn(&Reader<'_, Counted>) -> T) -> (T, usize) {
-        let mut tree = Tree::default();
+        let mut tree = crate::index::TreeWriter::default();
         for main in 1..=KEYS {
             tree.put(&main.to_be_bytes(), Rev::new(main, 0), None);
         }

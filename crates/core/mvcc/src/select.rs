@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn it_picks_the_keys_that_sorting_all_of_them_would() {
-        let (mut tree, mut rng) = (Tree::default(), SplitMix64::new(1));
+        let (mut tree, mut rng) = (crate::index::TreeWriter::default(), SplitMix64::new(1));
         let mut below = |bound: i64| rng.below(bound as u64) as i64;
         for main in 2..3_000 {
             let (first, deletes) = (below(100) as u8, below(4) == 0);
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn a_limit_bounds_the_keys_that_are_held_and_in_key_order_those_that_are_examined() {
-        let mut tree = Tree::default();
+        let mut tree = crate::index::TreeWriter::default();
         for main in 1..=1_000i64 {
             tree.put(&main.to_be_bytes(), Rev::new(main, 0), None);
         }

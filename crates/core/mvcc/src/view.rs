@@ -1,7 +1,7 @@
 //! The readers' side of the key-value store: published views.
 
 use crate::hash::{self, CompactionHashes, Visibility};
-use crate::index::{KeyRange, PREFETCH_KEYS_MAX, SharedTree};
+use crate::index::{KeyRange, PREFETCH_KEYS_MAX, Tree};
 use crate::range::Reader;
 use crate::{KvHash, MvccError, NewestHash, Opened, RangeResult, Size};
 use arc_swap::ArcSwap;
@@ -29,7 +29,7 @@ impl Views {
 /// Holding a view keeps its memory, so long reads use a newer view for each chunk.
 #[derive(Clone, Debug)]
 pub struct View {
-    pub(crate) tree: SharedTree,
+    pub(crate) tree: Tree,
     pub(crate) store: tenet_store::View,
     pub(crate) revision: i64,
     /// -1 if never.

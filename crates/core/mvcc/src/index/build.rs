@@ -4,7 +4,7 @@ use super::leaf_keys::{KeysBuilder, Piece};
 use super::seps::Sep;
 use super::{
     Child, Delta, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_FULL, LEAF_KEY_BYTES_MAX, Leaf,
-    Node, Summary, Tree, filled,
+    Node, Summary, TreeWriter, filled,
 };
 use tenet_base::key_head::common_len;
 use tenet_store::Rev;
@@ -108,14 +108,14 @@ impl Built {
     }
 
     /// The index of these leaves.
-    pub(crate) fn into_tree(self) -> Tree {
+    pub(crate) fn into_tree(self) -> TreeWriter {
         let mut level = self.0;
         while level.len() > 1 {
             level = parents(level);
         }
         level
             .pop()
-            .map_or_else(Tree::default, |(_, root)| Tree::of(root))
+            .map_or_else(TreeWriter::default, |(_, root)| TreeWriter::of(root))
     }
 }
 

@@ -37,7 +37,7 @@ pub(super) fn write(
                 child.summarize();
                 return (change, Some(split));
             }
-            child.sum.update(|sum| {
+            child.sum.edit(|sum| {
                 sum.live -= u64::from(superseded.is_some());
                 sum.add_entry(&entry, true);
                 sum.entries = leaf.entries().len() as u64;
@@ -54,7 +54,7 @@ pub(super) fn write(
     let replaces_leaves = is_shared && matches!(inner.children[at].node, Node::Leaf(_));
     if split.is_none() && !replaces_leaves {
         let after = inner.children[at].sum.get();
-        child.sum.update(|sum| {
+        child.sum.edit(|sum| {
             sum.entries += after.entries - before.entries;
             sum.live = sum.live + after.live - before.live;
             sum.liveness_changed = sum.liveness_changed.max(after.liveness_changed);
@@ -107,7 +107,7 @@ fn replace_used_leaves(parent: &mut Inner) {
         } else {
             // Overwrites in place were not counted.
             let entries = leaf.entries().len() as u64;
-            child.sum.update(|sum| sum.entries = entries);
+            child.sum.edit(|sum| sum.entries = entries);
         }
     }
 }

@@ -15,7 +15,7 @@ use super::seps::Sep;
 use super::starts::Starts;
 use super::{
     Change, Child, Delta, Entry, KeyPlace, LEAF_ENTRIES_FULL, LEAF_ENTRIES_MAX, LEAF_KEY_BYTES_MAX,
-    Summary, filled,
+    Sole, Summary, filled,
 };
 use std::ops::Range;
 use tenet_base::cache_lines::{prefetch, prefetch_start};
@@ -204,13 +204,13 @@ impl Leaf {
     /// Adds an overwrite in place. `None` if the key is not alive, or there is no space. The leaf must have
     /// the head of the key.
     #[inline]
-    pub(super) fn overwrite(&self, new: Overwrite) -> Option<Change> {
+    pub(super) fn overwrite(&self, new: Overwrite, sole: &mut Sole) -> Option<Change> {
         let head = self.entries().at(self.start_of(new.key.into()));
         let head = self.with_overwrites(head, Rev::MAX);
         if head.tombstone || self.len() >= LEAF_ENTRIES_MAX {
             return None;
         }
-        self.recent().add_overwrite(new)?;
+        self.recent().add_overwrite(new, sole)?;
         Some(Change {
             entry: new.entry(&head, 1),
             superseded: Some(head.rev()),
@@ -219,12 +219,18 @@ impl Leaf {
 
     /// Writes `key`, which belongs before key number `above`, in place, and returns its entry. `None` if it
     /// was added in place before, or the leaf is empty or has no space.
-    pub(super) fn add_key(&self, above: usize, key: Delta<'_>, rev: Rev) -> Option<Entry> {
+    pub(super) fn add_key(
+        &self,
+        above: usize,
+        key: Delta<'_>,
+        rev: Rev,
+        sole: &mut Sole,
+    ) -> Option<Entry> {
         let is_added = self.recent().find_new_key(above, key, Rev::MAX).is_some();
         if is_added || !(1..LEAF_ENTRIES_MAX).contains(&self.len()) {
             return None;
         }
-        self.recent().add_new_key(rev, above, key)?;
+        self.recent().add_new_key(rev, above, key, sole)?;
         Some(Entry::first(rev))
     }
 

@@ -1,7 +1,7 @@
 //! The ordered index: the revisions of each key.
 //!
 //! A path-copying B+tree over (key ascending, revision descending), with one entry per revision of
-//! a key. [`Tree::share`] costs nothing and what it returns never changes, so readers never wait. The
+//! a key. [`TreeWriter::share`] costs nothing and what it returns never changes, so readers never wait. The
 //! writer adds most writes in place, where readers ignore them ([`recent`]). For any other it replaces
 //! the leaf ([`copy`]). It copies each inner node above once, and then edits it until the tree is shared again.
 //!
@@ -29,11 +29,15 @@ mod inner;
 mod key;
 mod leaf;
 mod leaf_keys;
+#[cfg(test)]
+mod loom_tests;
 mod merge;
 mod path;
 mod prefetch;
 mod prune;
 mod recent;
+#[cfg(test)]
+mod recent_tests;
 mod seps;
 mod span;
 mod starts;
@@ -42,6 +46,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod visit;
+mod writer;
 
 pub(crate) use build::{Builder, Built};
 use inner::Inner;
@@ -55,12 +60,14 @@ pub(crate) use prefetch::Paths;
 pub(crate) use prune::PruneAt;
 use recent::Overwrite;
 pub use stats::IndexStats;
-use std::ops::Deref;
-use std::sync::Arc;
+// `loom_tests` includes `recent` and `summary` again, with loom's atomics under this name.
+use std::sync::{Arc, atomic};
 use summary::{Flag, SharedSummary, Summary};
 use tenet_base::cache_lines::prefetch_start;
 use tenet_store::Rev;
 pub(crate) use visit::{Leaves, WholeLeaf};
+use writer::Sole;
+pub(crate) use writer::TreeWriter;
 
 /// A leaf with more entries is split when a write replaces it. Larger leaves cost more to copy, smaller ones
 /// more to find. Unit tests use small nodes, so that small histories make deep trees; integration tests use the
@@ -228,37 +235,13 @@ impl Child {
     }
 }
 
-/// The index. It has no `Clone`, since two writers would add to the same leaves.
-#[derive(Debug)]
+/// One state of the index, which can only be read. A clone shares all nodes.
+#[derive(Clone, Debug)]
 pub(crate) struct Tree {
     root: Child,
     /// The revision of the last write. Later writes in its leaves are not part of this tree.
     newest: Rev,
     entries: u64,
-}
-
-impl Default for Tree {
-    fn default() -> Self {
-        Tree::of(Child::new(Leaf::new()))
-    }
-}
-
-/// A state of the index that can only be read.
-#[derive(Debug, Default)]
-pub(crate) struct SharedTree(Tree);
-
-impl Clone for SharedTree {
-    fn clone(&self) -> Self {
-        self.0.share()
-    }
-}
-
-impl Deref for SharedTree {
-    type Target = Tree;
-
-    fn deref(&self) -> &Tree {
-        &self.0
-    }
 }
 
 /// What a write has done to its key.
@@ -270,15 +253,6 @@ pub(crate) struct Change {
 }
 
 impl Tree {
-    /// The tree of new nodes.
-    fn of(root: Child) -> Tree {
-        Tree {
-            newest: Rev::MIN,
-            entries: root.sum.get().entries,
-            root,
-        }
-    }
-
     /// The number of live keys.
     pub(crate) fn live(&self) -> u64 {
         self.root.sum.get().live
@@ -287,14 +261,6 @@ impl Tree {
     /// The number of entries.
     pub(crate) fn entries(&self) -> u64 {
         self.entries
-    }
-
-    /// The index as it is now, for readers.
-    pub(crate) fn share(&self) -> SharedTree {
-        SharedTree(Tree {
-            root: self.root.clone(),
-            ..*self
-        })
     }
 
     /// The newest entry of `key` up to main revision `at`, tombstones included.
@@ -365,144 +331,5 @@ impl Tree {
     #[inline(always)]
     fn confirm<'k>(&self, key: &'k [u8], guess: Option<Path>) -> Option<Located<'_, 'k>> {
         guess?.confirmed(&self.root, key)
-    }
-
-    /// Writes `key` at `rev`, which must be above all revisions in the tree. `guess` saves a search if it
-    /// is right.
-    pub(crate) fn put(&mut self, key: &[u8], rev: Rev, guess: Option<Path>) -> Change {
-        let located = self.locate(key, guess);
-        if let Some(change) = located.and_then(|at| self.put_in_place(at, rev)) {
-            self.count_write(rev);
-            return change;
-        }
-        self.write(key, rev, located.map(Located::target), |head| {
-            Entry::after(head, rev)
-        })
-    }
-
-    /// Writes a tombstone for `key`, if it is alive. `guess` saves a search if it is right.
-    /// Also returns where the key was.
-    pub(crate) fn delete(
-        &mut self,
-        key: &[u8],
-        rev: Rev,
-        guess: Option<Path>,
-    ) -> Option<(Change, Option<Path>)> {
-        let located = self.locate(key, guess);
-        let path = located.map(|at| at.path);
-        if let Some(change) = located.and_then(|at| self.delete_in_place(at, rev)) {
-            self.count_write(rev);
-            return Some((change, path));
-        }
-        self.newest_at(key, located)
-            .filter(|head| !head.tombstone)?;
-        let tombstone = Entry::new(rev, 0, 0, true);
-        let change = self.write(key, rev, located.map(Located::target), |_| tombstone);
-        Some((change, path))
-    }
-
-    /// Writes the entry that `judge` makes of the newest one of `key`, tombstones included. It must be above all
-    /// revisions in the tree.
-    /// It searches once, unless `guess` is right, and adds a usual put or deletion in place.
-    pub(crate) fn set_judged<E>(
-        &mut self,
-        key: &[u8],
-        guess: Option<Path>,
-        judge: impl FnOnce(Option<&Entry>) -> Result<Entry, E>,
-    ) -> Result<(), E> {
-        let located = self.locate(key, guess);
-        let head = self.newest_at(key, located);
-        let entry = judge(head.as_ref())?;
-        let rev = entry.rev();
-        let in_place = match located {
-            Some(at) if entry.tombstone => self.delete_in_place(at, rev),
-            Some(at) if entry == Entry::after(head.as_ref(), rev) => self.put_in_place(at, rev),
-            _ => None,
-        };
-        if in_place.is_some() {
-            self.count_write(rev);
-        } else {
-            self.write(key, rev, located.map(Located::target), |_| entry);
-        }
-        Ok(())
-    }
-
-    /// The newest entry of `key`, tombstones included.
-    #[inline]
-    fn newest_at(&self, key: &[u8], located: Option<Located<'_, '_>>) -> Option<Entry> {
-        match located {
-            Some(at) => at.leaf.head(at.place, Rev::MAX),
-            None => self.find(key, i64::MAX),
-        }
-    }
-
-    #[inline(always)]
-    fn locate<'k>(&self, key: &'k [u8], guess: Option<Path>) -> Option<Located<'_, 'k>> {
-        self.confirm(key, guess)
-            .or_else(|| Path::to(&self.root, key))
-    }
-
-    #[inline(always)]
-    fn put_in_place(&self, at: Located<'_, '_>, rev: Rev) -> Option<Change> {
-        let Some(key) = at.place.new else {
-            return self.overwrite_in_place(at, rev, false);
-        };
-        let (entry, superseded) = (at.leaf.add_key(at.place.number, key, rev)?, None);
-        self.update_summaries(at.path, |sum| sum.add_entry(&entry, true));
-        Some(Change { entry, superseded })
-    }
-
-    #[inline(always)]
-    fn delete_in_place(&self, at: Located<'_, '_>, rev: Rev) -> Option<Change> {
-        let change = self.overwrite_in_place(at, rev, true)?;
-        self.update_summaries(at.path, |sum| sum.delete_key(rev));
-        Some(change)
-    }
-
-    /// Adds an overwrite to its leaf, and flags the path to it. `None` is always safe: the leaf is copied then.
-    #[inline(always)]
-    fn overwrite_in_place(&self, at: Located<'_, '_>, rev: Rev, tombstone: bool) -> Option<Change> {
-        let key = at.place.new.is_none().then_some(at.place.number as u16)?;
-        let change = at.leaf.overwrite(Overwrite {
-            rev,
-            key,
-            tombstone,
-        })?;
-        if !at.end.overwritten.is_set() {
-            let subtrees = at.path.follow(&self.root);
-            subtrees.for_each(|child| child.overwritten.set());
-        }
-        Some(change)
-    }
-
-    #[inline]
-    fn update_summaries(&self, path: Path, change: impl Fn(&mut Summary)) {
-        path.follow(&self.root)
-            .for_each(|child| child.sum.update(&change));
-    }
-
-    #[inline]
-    fn count_write(&mut self, rev: Rev) {
-        (self.newest, self.entries) = (rev, self.entries + 1);
-    }
-
-    /// Writes by copying. `target` must be right, if there is one.
-    fn write(
-        &mut self,
-        key: &[u8],
-        rev: Rev,
-        target: Option<(Path, KeyPlace<'_>)>,
-        make: impl FnOnce(Option<&Entry>) -> Entry,
-    ) -> Change {
-        let (path, place) = target.unzip();
-        let known = (path.unwrap_or_default(), place);
-        let (change, split) = copy::write(&mut self.root, key, known, make);
-        self.count_write(rev);
-        if let Some((sep, right)) = split {
-            let left = std::mem::replace(&mut self.root, right.clone());
-            let seps = std::iter::once(sep.as_ref());
-            self.root = Child::new(Inner::build(seps, [left, right]));
-        }
-        change
     }
 }

@@ -134,7 +134,7 @@ mod tests {
             format!("{}{:02}", group.repeat(24), number % 100).into_bytes()
         };
         let scrambled = Vec::from_iter((0..2_000).map(|number| key(number * 377 % 2_000)));
-        let mut tree = Tree::default();
+        let mut tree = crate::index::TreeWriter::default();
         for (key, main) in scrambled.iter().step_by(2).zip(2..) {
             tree.put(key, Rev::new(main, 0), None);
         }

@@ -12,7 +12,7 @@
 use super::seps::SepRef;
 use super::{
     Child, Entry, INNER_CHILDREN_MAX, Inner, LEAF_ENTRIES_FULL, LEAF_KEY_BYTES_MAX, Leaf, Node,
-    Summary, Tree,
+    Summary, TreeWriter,
 };
 use tenet_store::Rev;
 
@@ -50,7 +50,7 @@ pub(crate) struct Pruned {
     pub(crate) looked: usize,
 }
 
-impl Tree {
+impl TreeWriter {
     /// Drops what is superseded at main revision `at`, examining about `budget` entries.
     pub(crate) fn prune(&mut self, at: i64, from: PruneAt, budget: usize) -> Pruned {
         let mut prune = Prune {
@@ -63,7 +63,7 @@ impl Tree {
             entries: Vec::new(),
             stop: None,
         };
-        let change = prune.child(&self.root, Some((&from.key, from.rev)), None);
+        let change = prune.child(&self.tree.root, Some((&from.key, from.rev)), None);
         self.replace_root(change);
         let mut next = prune.stop;
         for (key, rev) in prune.tombstones {
@@ -73,12 +73,12 @@ impl Tree {
                 }
                 _ => {
                     prune.dropped.push(rev);
-                    let change = remove(&self.root, &key, rev);
+                    let change = remove(&self.tree.root, &key, rev);
                     self.replace_root(change);
                 }
             }
         }
-        self.entries -= prune.dropped.len() as u64;
+        self.tree.entries -= prune.dropped.len() as u64;
         Pruned {
             next,
             dropped: prune.dropped,
@@ -89,12 +89,12 @@ impl Tree {
     fn replace_root(&mut self, change: Change) {
         match change {
             Change::None => return,
-            Change::To(child) => self.root = child,
-            Change::Gone => self.root = Tree::default().root,
+            Change::To(child) => self.tree.root = child,
+            Change::Gone => self.tree.root = Child::new(Leaf::new()),
         }
-        while let Node::Inner(inner) = &self.root.node {
+        while let Node::Inner(inner) = &self.tree.root.node {
             let [only] = &inner.children[..] else { break };
-            self.root = only.clone();
+            self.tree.root = only.clone();
         }
     }
 }

@@ -16,8 +16,8 @@
 //! at the first later one it stops, whether that is visible yet or not. A new key is here only once, and
 //! no write of a key follows its tombstone.
 
-use super::{Delta, Entry, KeyPlace, LEAF_ENTRIES_FULL, LEAF_ENTRIES_MAX};
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use super::atomic::{AtomicU8, AtomicU64, Ordering};
+use super::{Delta, Entry, KeyPlace, LEAF_ENTRIES_FULL, LEAF_ENTRIES_MAX, Sole};
 use tenet_base::key_head::head;
 use tenet_store::Rev;
 
@@ -28,7 +28,7 @@ const WORD_BYTES: usize = size_of::<u64>();
 pub(super) const WRITES_MAX: usize = WORDS;
 pub(super) const RECENT_BYTES: usize = WORDS * WORD_BYTES;
 /// The most bytes that can follow the first word of a new key.
-const TAIL_BYTES_MAX: usize = if cfg!(test) { 6 } else { 15 } * WORD_BYTES;
+pub(super) const TAIL_BYTES_MAX: usize = if cfg!(test) { 6 } else { 15 } * WORD_BYTES;
 /// Of these, the bytes before the suffix.
 const NUMBERS_BYTES: usize = 3;
 /// The bit in the last byte of a write's first word that marks a new key.
@@ -89,7 +89,7 @@ impl NewKey<'_> {
     /// the rest. [`RECENT_BYTES`] are enough for all keys of a leaf.
     #[inline]
     pub(super) fn delta<'a>(&self, free: &mut &'a mut [u8]) -> Delta<'a> {
-        let tail = free.split_off_mut(..size_of_val(self.tail));
+        let tail = free.split_off_mut(..self.tail.len() * WORD_BYTES);
         let tail = tail.expect("the words held it");
         for (bytes, word) in tail.as_chunks_mut().0.iter_mut().zip(self.tail) {
             *bytes = word.load(Ordering::Relaxed).to_le_bytes();
@@ -220,18 +220,23 @@ impl Recent {
     }
 
     /// Adds an overwrite. `None` if it does not fit, as for the last keys of a leaf that is more than full.
-    /// Only the writer may call it.
     #[inline]
-    pub(super) fn add_overwrite(&self, new: Overwrite) -> Option<()> {
+    pub(super) fn add_overwrite(&self, new: Overwrite, _: &mut Sole) -> Option<()> {
         let number = Some(new.key).filter(|key| usize::from(*key) < LEAF_ENTRIES_FULL)?;
         let last_byte = number as u8 | if new.tombstone { TOMBSTONE } else { 0 };
         self.add(new.key.into(), self.first_word(new.rev, last_byte)?, 0)
             .map(drop)
     }
 
-    /// Adds a new key. `None` if it does not fit. Only the writer may call it.
+    /// Adds a new key. `None` if it does not fit.
     #[inline]
-    pub(super) fn add_new_key(&self, rev: Rev, position: usize, key: Delta<'_>) -> Option<()> {
+    pub(super) fn add_new_key(
+        &self,
+        rev: Rev,
+        position: usize,
+        key: Delta<'_>,
+        _: &mut Sole,
+    ) -> Option<()> {
         debug_assert!(position <= LEAF_ENTRIES_MAX);
         let len = Some(key.suffix.len()).filter(|len| NUMBERS_BYTES + len <= TAIL_BYTES_MAX)?;
         let first = self.first_word(rev, NEW_KEY + len as u8)?;
@@ -326,78 +331,5 @@ impl<'a> Writes<'a> {
             Write::Overwrite(_) => None,
             Write::NewKey(key) => Some(key),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn put(rev: Rev) -> Overwrite {
-        let (key, tombstone) = (0, false);
-        Overwrite {
-            rev,
-            key,
-            tombstone,
-        }
-    }
-
-    #[test]
-    fn only_revisions_that_fit_into_a_word_are_added() {
-        let base = 1 << 60;
-        let (recent, last) = (Recent::new(base), base + (1 << 32) - 2);
-        for (main, sub) in [(last + 1, 0), (last + 2, 0), (base, 1 << 24), (base - 1, 0)] {
-            let rev = Rev::new(main, sub);
-            assert_eq!(recent.add_overwrite(put(rev)), None, "{rev}");
-            assert_eq!(
-                recent.add_new_key(rev, 0, Delta::of(b"key", 0)),
-                None,
-                "{rev}"
-            );
-        }
-        let added =
-            [(base, 0, 0), (base, 1, 7), (last, (1 << 24) - 1, 1)].map(|(main, sub, key)| {
-                let (rev, tombstone) = (Rev::new(main, sub), key == 7);
-                let new = Overwrite {
-                    rev,
-                    key,
-                    tombstone,
-                };
-                recent.add_overwrite(new).unwrap();
-                new
-            });
-        assert_eq!(Vec::from_iter(recent.all().overwrites()), added);
-        let first = recent.up_to(Rev::new(base, 0)).overwrites();
-        assert_eq!(Vec::from_iter(first), added[..1]);
-    }
-
-    /// Zeros look like free words, and ones like the first word of a write.
-    #[test]
-    fn a_key_of_any_length_comes_back_and_leaves_the_other_words_to_overwrites() {
-        for (len, byte) in (0..300).flat_map(|len| [(len, 0), (len, 0xff)]) {
-            let (recent, suffix) = (Recent::new(0), &vec![byte; len]);
-            let shared = usize::from(byte) * 0x101;
-            let key = Delta { shared, suffix };
-            let position = usize::from(byte % 8);
-            let added = recent.add_new_key(Rev::new(2, 0), position, key);
-            assert_eq!(added.is_some(), len + 3 <= TAIL_BYTES_MAX);
-            let fits = |main: &i64| recent.add_overwrite(put(Rev::new(*main, 0))).is_some();
-            let overwrites = (3..).take_while(fits).count();
-            assert_eq!(overwrites, WORDS - added.map_or(0, |()| 2 + (len + 2) / 8));
-            assert_eq!(recent.all().overwrites().count(), overwrites);
-            let (keys, mut free) = (recent.all().new_keys(), &mut [0; RECENT_BYTES][..]);
-            let keys = Vec::from_iter(keys.map(|key| (key.position(), key.delta(&mut free))));
-            assert_eq!(keys, Vec::from_iter(added.map(|()| (position, key))));
-        }
-    }
-
-    #[test]
-    fn a_key_that_shares_too_many_bytes_is_not_added() {
-        let (recent, key) = (Recent::new(0), vec![0; (1 << 16) + 1]);
-        assert_eq!(
-            recent.add_new_key(Rev::new(2, 0), 1, Delta::of(&key, 1 << 16)),
-            None
-        );
-        assert_eq!(recent.all().count(), 0);
     }
 }

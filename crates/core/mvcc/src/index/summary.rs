@@ -4,8 +4,8 @@
 //! that sees a later count of live keys also sees the later revision that changed it, and so knows that
 //! the count is not that of its own tree.
 
-use super::Entry;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use super::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use super::{Entry, Sole};
 use tenet_store::Rev;
 
 /// The counts of a subtree.
@@ -85,9 +85,17 @@ impl SharedSummary {
         }
     }
 
-    /// Only the writer may call it.
+    /// Changes it in a node that no reader has.
     #[inline]
-    pub(super) fn update(&self, change: impl FnOnce(&mut Summary)) {
+    pub(super) fn edit(&mut self, change: impl FnOnce(&mut Summary)) {
+        let mut sum = self.get();
+        change(&mut sum);
+        *self = SharedSummary::new(sum);
+    }
+
+    /// Changes it in a node that readers may share.
+    #[inline]
+    pub(super) fn update(&self, _: &mut Sole, change: impl FnOnce(&mut Summary)) {
         let mut sum = self.get();
         change(&mut sum);
         self.entries.store(sum.entries, Ordering::Relaxed);
@@ -119,7 +127,7 @@ impl Flag {
     }
 
     /// Writes only if it has to, since a write takes the cache line from the readers.
-    pub(super) fn set(&self) {
+    pub(super) fn set(&self, _: &mut Sole) {
         if !self.is_set() {
             self.0.store(true, Ordering::Relaxed);
         }

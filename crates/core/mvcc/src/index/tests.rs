@@ -4,7 +4,7 @@ use super::check::{Shape, check, totals};
 use super::recent::WRITES_MAX;
 use super::{
     Builder, Built, Entry, INNER_CHILDREN_MAX, KeyRange, LEAF_ENTRIES_FULL, Leaves, Node, Path,
-    PruneAt, SharedTree, Tree, filled,
+    PruneAt, Tree, TreeWriter, filled,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ type Model = BTreeMap<(Vec<u8>, Reverse<Rev>), Entry>;
 
 #[derive(Default)]
 struct Twin {
-    tree: Tree,
+    tree: TreeWriter,
     model: Model,
     paths: BTreeMap<Vec<u8>, Option<Path>>,
     main: i64,
@@ -37,8 +37,10 @@ impl Twin {
 
     /// The present state, only to be read.
     fn pinned(&self) -> Twin {
+        let mut tree = TreeWriter::default();
+        tree.tree = self.tree.share();
         Twin {
-            tree: self.tree.share().0,
+            tree,
             model: self.model.clone(),
             paths: BTreeMap::new(),
             ..*self
@@ -325,7 +327,7 @@ fn an_overwrite_copies_nothing_and_stays_hidden_from_earlier_readers() {
         (2, (Some((4, 2)), Some((2, 1)))),
         (3, (Some((4, 3)), Some((3, 2)))),
     ] {
-        let mut tree = Tree::default();
+        let mut tree = TreeWriter::default();
         for main in 2..=last {
             let rev = Rev::new(main, 0);
             tree.write(b"key", rev, None, |_| Entry::new(rev, 2, main - 1, false));
@@ -367,7 +369,7 @@ fn histories_of_new_keys_agree_with_the_map() {
 }
 
 /// The keys "000" to "099".
-fn hundred_keys() -> Tree {
+fn hundred_keys() -> TreeWriter {
     let mut builder = Builder::default();
     for number in 0..100 {
         let key = format!("{number:03}");
@@ -379,7 +381,7 @@ fn hundred_keys() -> Tree {
 #[test]
 fn a_leaf_is_split_at_the_shortest_separator_near_its_middle() {
     for (first_group, wanted) in [(3, "b"), (5, "b"), (7, "a/4")] {
-        let mut tree = Tree::default();
+        let mut tree = TreeWriter::default();
         for (number, main) in (0..=LEAF_ENTRIES_FULL).rev().zip(2..) {
             let group = if number < first_group { "a" } else { "b" };
             tree.put(
@@ -431,7 +433,7 @@ fn a_visit_passes_deleted_keys_unless_they_were_alive_for_it() {
 
 #[test]
 fn after_a_leap_of_the_revision_a_leaf_is_copied_once() {
-    let (mut tree, far) = (Tree::default(), i64::MAX - 9);
+    let (mut tree, far) = (TreeWriter::default(), i64::MAX - 9);
     for (main, in_place) in [(2, 0), (3, 1), (far, 0), (far + 1, 1)] {
         tree.put(b"key", Rev::new(main, 0), None);
         assert_eq!(check(&tree).overwrites, in_place);
@@ -458,10 +460,10 @@ fn a_new_key_copies_nothing_and_stays_hidden_from_earlier_readers() {
 
 #[test]
 fn a_reader_finds_the_same_keys_while_the_writer_adds_and_deletes_others() {
-    let (send, trees) = std::sync::mpsc::sync_channel::<SharedTree>(0);
+    let (send, trees) = std::sync::mpsc::sync_channel::<Tree>(0);
     std::thread::scope(|threads| {
         threads.spawn(move || {
-            let (mut rng, mut tree) = (SplitMix64::new(1), Tree::default());
+            let (mut rng, mut tree) = (SplitMix64::new(1), TreeWriter::default());
             let mut deleted = SplitMix64::new(1);
             for main in 2..10_000 {
                 tree.put(&rng.below(u64::MAX).to_be_bytes(), Rev::new(main, 0), None);
@@ -485,7 +487,7 @@ fn a_reader_finds_the_same_keys_while_the_writer_adds_and_deletes_others() {
 }
 
 /// Puts the keys, each while a reader has the tree. Returns how many puts have copied their path.
-fn put_shared(tree: &mut Tree, keys: impl Iterator<Item = String>) -> usize {
+fn put_shared(tree: &mut TreeWriter, keys: impl Iterator<Item = String>) -> usize {
     let copies = keys.filter(|key| {
         let earlier = tree.share();
         let rev = Rev::new(tree.newest.main.max(2) + 1, 0);
@@ -622,7 +624,7 @@ fn a_key_is_found_although_the_guess_of_its_path_is_wrong() {
 
 #[test]
 fn keys_in_order_fill_leaves() {
-    let mut tree = Tree::default();
+    let mut tree = TreeWriter::default();
     let count = 1_000;
     for main in 0..count {
         tree.put(
@@ -642,8 +644,8 @@ fn keys_in_order_fill_leaves() {
 
 #[test]
 fn a_compaction_examines_only_the_leaves_that_were_overwritten_since_the_last() {
-    let (mut tree, mut main) = (Tree::default(), 1);
-    let mut put = |tree: &mut Tree, number: i64| {
+    let (mut tree, mut main) = (TreeWriter::default(), 1);
+    let mut put = |tree: &mut TreeWriter, number: i64| {
         main += 1;
         tree.put(format!("{number:04}").as_bytes(), Rev::new(main, 0), None);
     };
@@ -663,7 +665,7 @@ fn a_compaction_examines_only_the_leaves_that_were_overwritten_since_the_last() 
 
 #[test]
 fn a_hot_key_fills_leaves() {
-    let mut tree = Tree::default();
+    let mut tree = TreeWriter::default();
     tree.put(b"a", Rev::new(2, 0), None);
     tree.put(b"z", Rev::new(3, 0), None);
     for main in 4..1_000 {
@@ -676,7 +678,7 @@ fn a_hot_key_fills_leaves() {
 #[test]
 fn pruning_nearly_everything_shrinks_the_tree() {
     let mut rng = SplitMix64::new(5);
-    let mut tree = Tree::default();
+    let mut tree = TreeWriter::default();
     let mut main = 1;
     let keys: Vec<Vec<u8>> = (0..2_000)
         .map(|at| format!("key/{at:06}").into_bytes())

@@ -4,7 +4,7 @@ use super::damaged;
 use super::decode::{self, Body, Head, misplaced, unordered};
 use super::named::{Named, Numbering};
 use super::run::Run;
-use crate::index::{Built, Tree};
+use crate::index::{Built, TreeWriter};
 use crate::index_file::{KIND_END, KIND_ENTRIES, MAGIC};
 use bytes::Bytes;
 use tenet_base::cores::map_in_order;
@@ -43,7 +43,7 @@ impl<'a> IndexFile<'a> {
         (runs, behind): (&[Run], u64),
         view: &View,
         records: u64,
-    ) -> Result<(Tree, RecordSet), ReadError> {
+    ) -> Result<(TreeWriter, RecordSet), ReadError> {
         let mut chunks = self.chunks;
         let (disk, path) = (chunks.disk, chunks.path);
         let numbering = Numbering::new(view, self.head.revision, records);
