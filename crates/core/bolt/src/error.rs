@@ -1,7 +1,5 @@
 //! The errors of reading and of writing a file.
 
-use crate::read::SourceError;
-
 /// Why a file cannot be read. Offsets count from the start of the file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BoltError {
@@ -80,3 +78,8 @@ pub enum WriteError {
         planned: u64,
     },
 }
+
+/// Why bytes cannot be read, as text.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct SourceError(pub String);

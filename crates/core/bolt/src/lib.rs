@@ -17,7 +17,7 @@ mod format;
 mod read;
 mod write;
 
-pub use error::{BoltError, WriteError};
+pub use error::{BoltError, SourceError, WriteError};
 pub use format::PAGE_BYTES;
-pub use read::{Bucket, Content, Db, Entry, ReadAhead, Source, SourceError, Walk};
+pub use read::{Bucket, Content, Db, Entry, ReadAhead, Source, Walk};
 pub use write::{Plan, Planner, Writer};

@@ -1,9 +1,9 @@
 //! Writes keys in one transaction and keeps their leases up to date.
 
 use crate::counts::Counts;
+use crate::failure::ReadFailure;
 use crate::lease::Leases;
 use crate::placeholders::GIVEN_UP;
-use crate::read::ReadFailure;
 use bytes::Bytes;
 use tenet_base::LeaseId;
 use tenet_mvcc::{Mvcc, MvccError, RangeResult, WriteTxn, defer};

@@ -18,6 +18,7 @@ mod check;
 mod counts;
 mod durable;
 mod export;
+mod failure;
 mod identity;
 mod import;
 mod index_backlog;
@@ -43,6 +44,7 @@ pub use check::{check_delete_range, check_put, check_range, check_range_stream, 
 pub use counts::Counts;
 pub use durable::{HashJob, RecoverError};
 pub use export::{Export, ExportJob, TableBucket};
+pub use failure::ReadFailure;
 pub use identity::{added_member_id, bootstrap_member_id, cluster_id};
 pub use import::{Import, ImportError, InitialCluster};
 pub use lease::{Lease, LeaseKeys};
@@ -51,8 +53,7 @@ pub use outline::{Outlined, outline};
 pub use placeholders::{GIVEN_UP, List};
 pub use quota::{Quota, lease_grant_cost, put_cost, txn_cost};
 pub use read::{
-    ReadFailure, needs_records, open_txn, read_hash_kv, read_needed, read_range, read_range_cached,
-    read_txn,
+    needs_records, open_txn, read_hash_kv, read_needed, read_range, read_range_cached, read_txn,
 };
 pub use state::{Config, State};
 pub use txn::{is_read_only, is_serializable};

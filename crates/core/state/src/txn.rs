@@ -3,9 +3,9 @@
 //! Paths are chosen and checked against the state before the transaction, nested branches included.
 //! So a transaction is rejected as a whole or executed as a whole.
 
+use crate::failure::ReadFailure;
 use crate::kv::{Writer, Written, api_error, header, range_response};
 use crate::lease::Leases;
-use crate::read::ReadFailure;
 use bytes::Bytes;
 use std::cell::LazyCell;
 use std::cmp::Ordering;

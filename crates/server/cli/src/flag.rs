@@ -3,7 +3,7 @@
 //! A program declares its flags as statics, lists them in [`Group`]s, and reads the values with the
 //! same statics: `settings.uint(&MAX_TXN_OPS)`. So a name is spelled only once.
 
-use crate::value::Value;
+pub use crate::value::Kind;
 
 /// One flag of a program.
 #[derive(Debug)]
@@ -55,75 +55,6 @@ pub struct FileKey {
     pub path: &'static str,
     /// Whether the file has a list where the command line has commas.
     pub list: bool,
-}
-
-/// The type of a value, and the texts that are valid for it.
-#[derive(Clone, Copy, Debug)]
-pub enum Kind {
-    /// A boolean as in Go. In Go's flag syntax, its value needs an equals sign.
-    Bool,
-    /// Go's `int`.
-    Int,
-    /// Go's `int64`.
-    Int64,
-    /// Go's `uint`.
-    Uint,
-    /// Go's `uint32`.
-    Uint32,
-    /// Go's `uint64`.
-    Uint64,
-    /// A duration as in Go.
-    Duration,
-    /// Any text.
-    Text,
-    /// One of these texts.
-    Choice(&'static [&'static str]),
-    /// Some of these texts, separated by commas; giving the flag again adds to them.
-    Choices(&'static [&'static str]),
-    /// Texts separated by commas.
-    List,
-    /// Texts separated by commas, without order or duplicates.
-    Set,
-    /// URLs separated by commas, by etcd's rules, or one of the listed texts.
-    Urls {
-        /// Texts that are accepted besides URLs.
-        also: &'static [&'static str],
-    },
-    /// A syntax of the program's own: computes the next value from the previous one and a text.
-    Custom(fn(&Value, &str) -> Result<Value, String>),
-    /// Accepted with or without a value, which is ignored.
-    Ignored,
-}
-
-impl Kind {
-    /// Whether the flag may be given without a value.
-    #[must_use]
-    pub fn is_switch(&self) -> bool {
-        matches!(self, Self::Bool | Self::Ignored)
-    }
-
-    /// The word for the value in help.
-    #[must_use]
-    pub fn word(&self) -> &'static str {
-        match self {
-            Self::Bool | Self::Ignored => "",
-            Self::Int | Self::Int64 => "int",
-            Self::Uint | Self::Uint32 | Self::Uint64 => "uint",
-            Self::Duration => "duration",
-            Self::Text | Self::Choice(_) | Self::Custom(_) => "string",
-            Self::Choices(_) | Self::List | Self::Set => "strings",
-            Self::Urls { .. } => "urls",
-        }
-    }
-
-    /// The valid texts, if the kind lists them.
-    #[must_use]
-    pub fn choices(&self) -> &'static [&'static str] {
-        match self {
-            Self::Choice(choices) | Self::Choices(choices) => choices,
-            _ => &[],
-        }
-    }
 }
 
 /// Whether the program supports a flag.

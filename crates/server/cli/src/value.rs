@@ -8,10 +8,78 @@ use std::fmt;
 
 use thiserror::Error;
 
-use crate::flag::Kind;
 use crate::go::duration::DurationError;
 use crate::go::number::{self, NumberError};
 use crate::go::{GoDuration, Url, quote};
+
+/// The type of a value, and the texts that are valid for it.
+#[derive(Clone, Copy, Debug)]
+pub enum Kind {
+    /// A boolean as in Go. In Go's flag syntax, its value needs an equals sign.
+    Bool,
+    /// Go's `int`.
+    Int,
+    /// Go's `int64`.
+    Int64,
+    /// Go's `uint`.
+    Uint,
+    /// Go's `uint32`.
+    Uint32,
+    /// Go's `uint64`.
+    Uint64,
+    /// A duration as in Go.
+    Duration,
+    /// Any text.
+    Text,
+    /// One of these texts.
+    Choice(&'static [&'static str]),
+    /// Some of these texts, separated by commas; giving the flag again adds to them.
+    Choices(&'static [&'static str]),
+    /// Texts separated by commas.
+    List,
+    /// Texts separated by commas, without order or duplicates.
+    Set,
+    /// URLs separated by commas, by etcd's rules, or one of the listed texts.
+    Urls {
+        /// Texts that are accepted besides URLs.
+        also: &'static [&'static str],
+    },
+    /// A syntax of the program's own: computes the next value from the previous one and a text.
+    Custom(fn(&Value, &str) -> Result<Value, String>),
+    /// Accepted with or without a value, which is ignored.
+    Ignored,
+}
+
+impl Kind {
+    /// Whether the flag may be given without a value.
+    #[must_use]
+    pub fn is_switch(&self) -> bool {
+        matches!(self, Self::Bool | Self::Ignored)
+    }
+
+    /// The word for the value in help.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Bool | Self::Ignored => "",
+            Self::Int | Self::Int64 => "int",
+            Self::Uint | Self::Uint32 | Self::Uint64 => "uint",
+            Self::Duration => "duration",
+            Self::Text | Self::Choice(_) | Self::Custom(_) => "string",
+            Self::Choices(_) | Self::List | Self::Set => "strings",
+            Self::Urls { .. } => "urls",
+        }
+    }
+
+    /// The valid texts, if the kind lists them.
+    #[must_use]
+    pub fn choices(&self) -> &'static [&'static str] {
+        match self {
+            Self::Choice(choices) | Self::Choices(choices) => choices,
+            _ => &[],
+        }
+    }
+}
 
 /// The value of a flag.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 use crate::frame::{HEADER_BYTES, StreamId, Violation, setting};
 use crate::head::RequestHead;
 use crate::output::Output;
-use crate::receive::Receiver;
+use crate::receive::{Options, Receiver};
 use crate::sides::{RequestBody, Responder, sides};
 use crate::streams::{Streams, register};
 use parking_lot::Mutex;
@@ -17,7 +17,6 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 use tenet_base::limits;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 
@@ -32,15 +31,6 @@ thread_local! {
     /// What a round reads into. Connections keep only the start of an incomplete frame.
     static READ_BUFFER: RefCell<Box<[u8]>> =
         RefCell::new(vec![0; limits::CONNECTION_TURN_BYTES].into());
-}
-
-/// The options of a connection.
-#[derive(Clone, Copy, Debug)]
-pub struct Options {
-    /// Maximum number of open streams. Further ones are refused.
-    pub streams_max: u32,
-    /// Minimum interval between pings of the client; `None` allows any number.
-    pub ping_interval_min: Option<Duration>,
 }
 
 /// Why a connection has ended.

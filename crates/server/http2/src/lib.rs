@@ -28,8 +28,10 @@ mod stream_table;
 mod streams;
 mod window;
 
-pub use connection::{Connection, Ended, Options};
+pub use connection::{Connection, Ended};
 pub use frame::{Reason, Violation};
 pub use head::RequestHead;
 pub use hpack::{CommonFields, Fields};
-pub use sides::{Gone, RequestBody, Responder};
+pub use receive::Options;
+pub use sides::{RequestBody, Responder};
+pub use streams::Gone;

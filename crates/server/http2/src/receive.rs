@@ -3,7 +3,6 @@
 //! Every header block is decoded, also that of a stream which is refused or has closed, since it may
 //! change the dynamic table.
 
-use crate::connection::Options;
 use crate::frame::{
     Header, MALFORMED_BLOCK, PREFACE, PRIORITY_BYTES, Reason, StreamId, U31_MAX, Violation,
     WRONG_SIZE, flag, kind, number, setting, settings_in, take_frame,
@@ -12,8 +11,17 @@ use crate::head::{FieldList, Flaw, RequestHead};
 use crate::hpack::{Decoder, Fields};
 use crate::pings::{Activity, PingLimiter};
 use crate::streams::{Part, Streams};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tenet_base::limits::{CONNECTION_EMPTY_FRAMES_MAX, REQUEST_HEADER_FRAMES_MAX};
+
+/// The options of a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// Maximum number of open streams. Further ones are refused.
+    pub streams_max: u32,
+    /// Minimum interval between pings of the client; `None` allows any number.
+    pub ping_interval_min: Option<Duration>,
+}
 
 /// The payload of the ping that follows the first GOAWAY frame of a shutdown.
 const DRAIN_PING: [u8; 8] = *b"draining";

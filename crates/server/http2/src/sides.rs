@@ -2,18 +2,13 @@
 
 use crate::frame::{Reason, StreamId};
 use crate::hpack::Fields;
-use crate::streams::{Part, Streams, remind_by};
+use crate::streams::{Gone, Part, Streams, remind_by};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tenet_base::limits::RESPONSE_PIECE_BYTES;
 use tokio::time::Instant;
-
-/// The stream has closed: the client has reset it or closed the connection, or the response has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the stream has closed")]
-pub struct Gone;
 
 /// A stream of a connection.
 #[derive(Clone, Debug)]

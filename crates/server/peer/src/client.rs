@@ -4,8 +4,9 @@
 //! A call tries the URLs in turn until one responds.
 
 use crate::body::RequestBody;
-use crate::call::{CallError, PeerResponse, Pool};
+use crate::call::{PeerResponse, Pool};
 use crate::connect::Connector;
+use crate::error::CallError;
 use crate::handler::{LeaseError, PromoteError};
 use crate::headers::{self, CLUSTER_ID};
 use crate::url::PeerUrl;

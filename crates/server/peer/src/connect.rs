@@ -1,7 +1,7 @@
 //! Opens connections to peers over TCP or Unix sockets, with or without TLS.
 
 use crate::body::RequestBody;
-use crate::call::CallError;
+use crate::error::CallError;
 use crate::network;
 use crate::url::{PeerUrl, Place};
 use crate::write_timeout::WriteTimeout;

@@ -24,6 +24,8 @@ mod body;
 mod call;
 mod client;
 mod connect;
+mod contact;
+mod error;
 mod handler;
 mod headers;
 mod link;
@@ -46,8 +48,8 @@ mod url;
 mod write_timeout;
 
 pub use body::{Database, DatabaseError};
-pub use call::CallError;
 pub use client::{Client, HashKvAnswer, MembersAnswer};
+pub use error::CallError;
 pub use handler::{
     Handler, LeaseError, PromoteError, QueueFull, ReceiveSnapshotError, ResponseFuture,
 };

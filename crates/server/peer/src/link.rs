@@ -3,7 +3,7 @@
 //! While the peer has no request open there is no stream, and messages are not queued for one. A
 //! new request replaces an older one, whose response ends.
 
-use crate::peer::Contact;
+use crate::contact::Contact;
 use crate::queue::{QueueReceiver, QueueSender, queue};
 use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame};

@@ -3,9 +3,10 @@
 //! Each message is one request. A few are in flight at once, so messages may arrive out of order.
 
 use crate::body::RequestBody;
-use crate::call::{CallError, PeerResponse};
+use crate::call::PeerResponse;
+use crate::contact::{Contact, Tasks};
+use crate::error::CallError;
 use crate::network;
-use crate::peer::{Contact, Tasks};
 use crate::queue::{QueueReceiver, QueueSender, queue};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Method, Request, StatusCode};

@@ -3,9 +3,9 @@
 //! The results are only for metrics and log lines.
 
 use crate::body::RequestBody;
-use crate::call::CallError;
+use crate::contact::Contact;
+use crate::error::CallError;
 use crate::network;
-use crate::peer::Contact;
 use http::{Request, StatusCode, Uri};
 use jiff::Timestamp;
 use std::sync::Arc;

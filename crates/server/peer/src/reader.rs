@@ -1,13 +1,14 @@
 //! Opens streams to a peer and reads its messages, reconnecting when a stream ends.
 
 use crate::body::{ReadError, RequestBody, next_piece, read_all};
-use crate::call::{CallError, set_host};
+use crate::call::set_host;
 use crate::connect::Connection;
+use crate::contact::Contact;
+use crate::error::CallError;
 use crate::headers::{self, SERVER_VERSION, Version};
 use crate::link::Kind;
 use crate::log_limit::LogLimit;
 use crate::network;
-use crate::peer::Contact;
 use bytes::Bytes;
 use http::header::HeaderValue;
 use http::{Request, Response, StatusCode};

@@ -5,9 +5,10 @@
 //! too long, sending is aborted, since the peer would time out, too.
 
 use crate::body::RequestBody;
-use crate::call::{CallError, PeerResponse, set_host};
+use crate::call::{PeerResponse, set_host};
+use crate::contact::Contact;
+use crate::error::CallError;
 use crate::metrics::InFlightGuard;
-use crate::peer::Contact;
 use crate::pipeline::{check, failed, request};
 use crate::{PeerUrl, body};
 use bytes::Bytes;

@@ -12,13 +12,13 @@ use tenet_api::{
 };
 use tenet_base::ids::MemberId;
 use tenet_base::limits;
-use tenet_client::{Client, Error, LeaderWatch, Responses};
+use tenet_client::{Client, LeaderWatch, Responses};
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::{Code, Versions};
 
 use crate::callers::{Callers, token};
 use crate::members::{Members, Registration};
-use crate::received::{Received, ReceivedChunks};
+use crate::received::{Received, ReceivedChunks, status};
 use crate::watch::{Reader, WatchedRanges, Watches};
 
 /// The settings of a proxy.
@@ -82,15 +82,6 @@ impl Proxy {
             return true;
         };
         seen.fetch_max(header.revision, Ordering::AcqRel) <= header.revision
-    }
-}
-
-/// The status of a call that failed on the cluster.
-pub(crate) fn status(error: Error) -> Status {
-    match error {
-        Error::Api(error) => error.into(),
-        Error::Status(status) => Status::new(status.code, status.message),
-        Error::Deadline => Status::DEADLINE,
     }
 }
 

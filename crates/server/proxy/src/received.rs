@@ -5,11 +5,9 @@ use prost::Message as _;
 use std::iter::Peekable;
 use tenet_api::{LongRange, NextPiece, Pieces, RangeChunks, Status};
 use tenet_base::limits::READ_BYTES_MAX;
-use tenet_client::RangeStream;
+use tenet_client::{Error, RangeStream};
 use tenet_proto::etcdserverpb::RangeResponse;
 use tenet_proto::mvccpb::KeyValue;
-
-use crate::backend::status;
 
 /// A response that was received as a whole.
 #[derive(Debug)]
@@ -84,6 +82,15 @@ impl RangeChunks for ReceivedChunks {
     async fn next(&mut self) -> Option<Result<Received, Status>> {
         let next = self.0.next().await.map_err(status).transpose()?;
         Some(next.map(Received::new))
+    }
+}
+
+/// The status of a call that failed on the cluster.
+pub(crate) fn status(error: Error) -> Status {
+    match error {
+        Error::Api(error) => error.into(),
+        Error::Status(status) => Status::new(status.code, status.message),
+        Error::Deadline => Status::DEADLINE,
     }
 }
 

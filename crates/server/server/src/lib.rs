@@ -17,6 +17,7 @@ mod pages;
 mod profile;
 mod program;
 mod proxies;
+mod response;
 mod running;
 mod security;
 mod spans;

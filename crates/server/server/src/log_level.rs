@@ -5,7 +5,7 @@
 //! the transport also requires the role root.
 
 use crate::log;
-use crate::pages::{TEXT, not_allowed, problem, response};
+use crate::response::{TEXT, not_allowed, problem, response};
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};
 use http_body::Body;

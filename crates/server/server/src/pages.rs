@@ -2,18 +2,12 @@
 //! of the log, variables and profiles.
 
 use crate::{log_level, profile, vars};
-use bytes::Bytes;
-use http::header::{ALLOW, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS};
-use http::{Request, Response, StatusCode};
-use http_body_util::Full;
+use http::Request;
 use std::future::ready;
 use tenet_api::Caller;
 use tenet_transport::{PageBody, PageResponse, Pages};
 #[cfg(feature = "web")]
 use tenet_web::Web;
-
-/// The content type of a text.
-pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The pages, as the transport serves them.
 pub(crate) struct ServedPages {
@@ -51,32 +45,4 @@ impl Pages for ServedPages {
             _ => Box::pin(profile::answer(request.uri().clone())),
         }
     }
-}
-
-pub(crate) fn problem(status: StatusCode, why: &str) -> Response<Full<Bytes>> {
-    response(status, TEXT, format!("{why}\n"))
-}
-
-/// The response to a method that a page does not have.
-pub(crate) fn not_allowed(methods: &'static str) -> Response<Full<Bytes>> {
-    let mut refused = problem(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-    let methods = HeaderValue::from_static(methods);
-    refused.headers_mut().insert(ALLOW, methods);
-    refused
-}
-
-/// A page. Browsers must not guess another type for the text of an error.
-pub(crate) fn response(
-    status: StatusCode,
-    kind: &'static str,
-    body: impl Into<Bytes>,
-) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(body.into()));
-    *response.status_mut() = status;
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-    if !status.is_success() {
-        headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    }
-    response
 }

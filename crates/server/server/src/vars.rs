@@ -1,7 +1,7 @@
 //! `/debug/vars`: the variables that etcd publishes there, without those of the Go runtime.
 
 use crate::config::without_secrets;
-use crate::pages::{not_allowed, response};
+use crate::response::{not_allowed, response};
 use bytes::Bytes;
 use http::{Method, Response, StatusCode};
 use http_body_util::Full;

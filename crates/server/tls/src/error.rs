@@ -1,6 +1,8 @@
 //! Errors of certificates, settings and handshakes.
 
+use rustls::{CertificateError, Error, OtherError};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// Why certificates are unusable, or a connection failed.
 #[derive(Debug, thiserror::Error)]
@@ -180,6 +182,56 @@ fn said_by_other(text: &str) -> String {
         other => other,
     };
     format!("remote error: tls: {said}")
+}
+
+/// A reason to reject a certificate for which rustls has no error.
+struct Refused(String);
+
+/// rustls prints errors in this form.
+impl std::fmt::Debug for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refused {}
+
+/// An error with a text of our own.
+pub(crate) fn refused(reason: impl Into<String>) -> Error {
+    CertificateError::Other(OtherError(Arc::new(Refused(reason.into())))).into()
+}
+
+/// The rustls error for one of webpki, so that the other end gets the right alert.
+pub(crate) fn rustls_error(error: webpki::Error) -> Error {
+    use webpki::Error::*;
+    let error = match error {
+        CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after },
+        CertNotValidYet { time, not_before } => {
+            CertificateError::NotValidYetContext { time, not_before }
+        }
+        // Another authority may have the same name.
+        UnknownIssuer | InvalidSignatureForPublicKey => CertificateError::UnknownIssuer,
+        RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
+        CertNotValidForName(names) => CertificateError::NotValidForNameContext {
+            expected: names.expected,
+            presented: names.presented,
+        },
+        UnsupportedSignatureAlgorithmContext(_)
+        | UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
+            return refused(
+                "x509: unsupported signature algorithm: use RSA with 2,048 bits or more, \
+                 ECDSA on the curves P-256, P-384 and P-521, or Ed25519, with SHA-256 or longer",
+            );
+        }
+        other => CertificateError::Other(OtherError(Arc::new(other))),
+    };
+    error.into()
 }
 
 #[cfg(test)]

@@ -5,9 +5,8 @@
 //! A leaf certificate that is trusted itself needs no path.
 
 use crate::adapted::{Adapted, OverOriginal};
-use crate::error::TlsError;
+use crate::error::{TlsError, refused, rustls_error};
 use crate::pair::certificates;
-use crate::verify::{refused, rustls_error};
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm, TrustAnchor, UnixTime};
 use rustls::{CertificateError, DistinguishedName, Error};
 use std::path::Path;

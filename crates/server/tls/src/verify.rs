@@ -3,7 +3,7 @@
 
 use crate::adapted::Adapted;
 use crate::certificate::Facts;
-use crate::error::TlsError;
+use crate::error::{TlsError, rustls_error};
 use crate::files::{Allowed, TlsFiles};
 use crate::trust::{Trusted, Usage};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -13,9 +13,7 @@ use rustls::crypto::{
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
-};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use std::sync::Arc;
 use webpki::EndEntityCert;
 
@@ -41,56 +39,6 @@ pub(crate) fn server_verifier(
         return Ok(Arc::new(AcceptAny));
     }
     Ok(Arc::new(Verifier::new(files, provider)?))
-}
-
-/// A reason to reject a certificate for which rustls has no error.
-struct Refused(String);
-
-/// rustls prints errors in this form.
-impl std::fmt::Debug for Refused {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::fmt::Display for Refused {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Refused {}
-
-/// An error with a text of our own.
-pub(crate) fn refused(reason: impl Into<String>) -> Error {
-    CertificateError::Other(OtherError(Arc::new(Refused(reason.into())))).into()
-}
-
-/// The rustls error for one of webpki, so that the other end gets the right alert.
-pub(crate) fn rustls_error(error: webpki::Error) -> Error {
-    use webpki::Error::*;
-    let error = match error {
-        CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after },
-        CertNotValidYet { time, not_before } => {
-            CertificateError::NotValidYetContext { time, not_before }
-        }
-        // Another authority may have the same name.
-        UnknownIssuer | InvalidSignatureForPublicKey => CertificateError::UnknownIssuer,
-        RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
-        CertNotValidForName(names) => CertificateError::NotValidForNameContext {
-            expected: names.expected,
-            presented: names.presented,
-        },
-        UnsupportedSignatureAlgorithmContext(_)
-        | UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-            return refused(
-                "x509: unsupported signature algorithm: use RSA with 2,048 bits or more, \
-                 ECDSA on the curves P-256, P-384 and P-521, or Ed25519, with SHA-256 or longer",
-            );
-        }
-        other => CertificateError::Other(OtherError(Arc::new(other))),
-    };
-    error.into()
 }
 
 /// Verifies servers and clients.

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use crate::key_form::KeyForm;
+use crate::key_form::{KeyForm, split_mix};
 
 /// The order in which operations use the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,14 +167,6 @@ impl Values {
         value.truncate(self.size);
         value.into()
     }
-}
-
-/// The output function of SplitMix64: a bijection that scatters neighbouring inputs.
-pub(crate) fn split_mix(input: u64) -> u64 {
-    let mut z = input.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 #[cfg(test)]

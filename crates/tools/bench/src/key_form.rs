@@ -2,8 +2,6 @@
 //!
 //! Invariant: in each form, the keys of a space have one length and sort like their numbers.
 
-use crate::key::split_mix;
-
 /// The workloads of each namespace, in order.
 const WORKLOADS: &[&str] = &[
     "api", "billing", "cache", "cart", "checkout", "frontend", "gateway", "indexer", "ingest",
@@ -131,6 +129,14 @@ fn fill(out: &mut Vec<u8>, end: usize, letters: &[u8], mut seed: u64) {
         let missing = end - out.len();
         out.extend(seed.to_le_bytes().map(letter).iter().take(missing));
     }
+}
+
+/// The output function of SplitMix64: a bijection that scatters neighbouring inputs.
+pub(crate) fn split_mix(input: u64) -> u64 {
+    let mut z = input.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    z ^ (z >> 31)
 }
 
 #[cfg(test)]

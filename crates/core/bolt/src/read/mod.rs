@@ -7,7 +7,7 @@ mod ahead;
 mod page;
 mod walk;
 
-use crate::error::BoltError;
+use crate::error::{BoltError, SourceError};
 use crate::format::{HEADER_BYTES, META_BYTES, Meta, PAGE_BYTES_MAX, PAGE_BYTES_MIN};
 pub use ahead::ReadAhead;
 use bytes::Bytes;
@@ -27,11 +27,6 @@ pub trait Source {
     /// If they cannot be read.
     fn read_at(&self, offset: u64, len: usize) -> Result<Bytes, SourceError>;
 }
-
-/// Why bytes cannot be read, as text.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct SourceError(pub String);
 
 impl Source for Bytes {
     fn len_bytes(&self) -> u64 {

@@ -1,23 +1,15 @@
 //! The targets of log lines.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
 
 use super::Level;
 use super::journal::{self, Journal};
-use super::rotation::{RotatingFile, Rotation};
+use super::rotation::{RotatingFile, Rotation, append_to};
 use crate::go::quote;
 
 /// The value of `--log-outputs` for the journal of systemd.
 const JOURNAL: &str = "systemd/journal";
-
-/// Opens a file to append to. Only its owner can read a new one: logs name users and keys.
-pub(super) fn append_to(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.append(true).create(true).mode(0o600).open(path)
-}
 
 /// The targets of log lines.
 #[derive(Debug)]

@@ -6,6 +6,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -18,8 +19,6 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 use serde_json::Value;
-
-use super::outputs::append_to;
 
 /// The form of the time in the name of an old file.
 const NAME_TIME: &str = "%Y-%m-%dT%H-%M-%S%.3f";
@@ -262,6 +261,12 @@ fn compress(path: &Path) -> io::Result<()> {
     encoder.finish()?;
     fs::rename(unfinished, packed)?;
     fs::remove_file(path)
+}
+
+/// Opens a file to append to. Only its owner can read a new one: logs name users and keys.
+pub(super) fn append_to(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    options.append(true).create(true).mode(0o600).open(path)
 }
 
 #[cfg(test)]

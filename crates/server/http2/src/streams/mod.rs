@@ -152,3 +152,8 @@ pub(crate) fn wake(place: &mut Option<Waker>) {
         waker.wake();
     }
 }
+
+/// The stream has closed: the client has reset it or closed the connection, or the response has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the stream has closed")]
+pub struct Gone;

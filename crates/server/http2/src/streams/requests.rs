@@ -2,9 +2,8 @@
 //!
 //! The frames of a stream are joined in one buffer, so many small ones cost no more than their bytes.
 
-use super::{Streams, register, wake};
+use super::{Gone, Streams, register, wake};
 use crate::frame::{PAYLOAD_BYTES_MAX, Reason, StreamId, Violation};
-use crate::sides::Gone;
 use crate::window::ReceiveWindow;
 use bytes::Bytes;
 use std::task::{Context, Poll, Waker};

@@ -6,11 +6,10 @@
 //! Invariants: the parts of a stream are framed in order; a stream with a queue is in a line of
 //! the [`Schedule`], unless it waits for its own window; headers and trailers wait for no window.
 
-use super::{OpenStreams, Stream, Streams, register, wake};
+use super::{Gone, OpenStreams, Stream, Streams, register, wake};
 use crate::frame::{Reason, StreamId, U31_MAX, Violation, WINDOW_BYTES_DEFAULT};
 use crate::hpack::Fields;
 use crate::output::Output;
-use crate::sides::Gone;
 use bytes::{Buf as _, Bytes};
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};

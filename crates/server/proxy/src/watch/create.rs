@@ -11,8 +11,6 @@ use tenet_proto::etcdserverpb::{
     RangeRequest, RequestOp, ResponseHeader, TxnRequest, WatchCreateRequest,
 };
 
-use super::range::rejection;
-
 /// The parameters of a watch.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Spec {
@@ -86,6 +84,11 @@ fn text(error: &tenet_client::Error) -> String {
         tenet_client::Error::Status(status) => status.message.clone(),
         error => error.to_string(),
     }
+}
+
+/// The reason for a rejected watch. As in etcd, it is the text of a whole status.
+pub(super) fn rejection(code: Code, text: &str) -> String {
+    format!("rpc error: code = {code:?} desc = {text}")
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::limits;
 use tenet_client::{Client, KeyRange, Update, Watch, WatchError, WatchOptions};
-use tenet_proto::{ApiError, Code};
+use tenet_proto::ApiError;
 use tokio::sync::Notify;
 
-use super::create::check;
+use super::create::{check, rejection};
 use super::history::{Follower, History, Read, SegmentId, Subscription, Task};
 use super::inbox::End;
 
@@ -181,11 +181,6 @@ fn end_of(error: WatchError) -> End {
         WatchError::Call(error) => rejection(error.code(), &error.to_string()),
     };
     End::Rejected { reason }
-}
-
-/// The reason for a rejected watch. As in etcd, it is the text of a whole status.
-pub(super) fn rejection(code: Code, text: &str) -> String {
-    format!("rpc error: code = {code:?} desc = {text}")
 }
 
 /// Whether a watch was rejected because of its user's token, not of its keys.

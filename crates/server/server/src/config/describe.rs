@@ -4,7 +4,7 @@ use tenet_cli::go::{GoDuration, Url};
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::settings::Settings;
 
-use super::finish::compaction_retention;
+use super::retention::compaction_retention;
 use super::{ETCD_VERSION, ServerConfig, flags, meta};
 
 /// Values that are not part of [`ServerConfig`], but are logged.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tenet_base::limits;
 use tenet_cli::flag::Flag;
-use tenet_cli::go::{GoDuration, Url};
+use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::settings::{Settings, Source};
@@ -18,6 +18,7 @@ use tenet_transport::AccessRules;
 
 use super::flags::{auth, clustering, features, logging, member, security, tracing};
 use super::load::Start;
+use super::retention::compaction_retention;
 use super::{
     AuthSettings, ClusterState, Console, DiscoveryService, Keepalive, Notices, ServerConfig,
     SrvDomain, Stop, TlsFlags, TracingSettings, cluster, describe, gates, validate,
@@ -373,31 +374,6 @@ fn advertise_host(settings: &mut Settings, host: &str, listen: &Flag, advertise:
     let source = settings.get(advertise).source;
     settings.put(advertise, Value::Urls(vec![url].into()), source);
     true
-}
-
-/// The history that automatic compaction keeps, as etcd stores it: nanoseconds or a number of
-/// revisions. Zero disables compaction.
-pub(super) fn compaction_retention(settings: &Settings) -> Result<GoDuration, String> {
-    let text = settings.text(&clustering::AUTO_COMPACTION_RETENTION);
-    let by_time = settings.text(&clustering::AUTO_COMPACTION_MODE) == "periodic";
-    let text = if text.is_empty() { "0" } else { text };
-    // A plain number means hours or revisions. Anything else is a duration.
-    let kept = match text.parse::<i64>() {
-        Ok(hours) if hours >= 0 && by_time => hours
-            .checked_mul(3_600 * 1_000_000_000)
-            .map(GoDuration)
-            .ok_or_else(|| format!("--auto-compaction-retention of {text} hours is too long"))?,
-        Ok(revisions) if revisions >= 0 => GoDuration(revisions),
-        _ => text
-            .parse()
-            .map_err(|error| format!("error parsing CompactionRetention: {error}"))?,
-    };
-    if kept.0 < 0 {
-        return Err(format!(
-            "--auto-compaction-retention must not be negative (set to {text})"
-        ));
-    }
-    Ok(kept)
 }
 
 /// The same value, converted for the member.

@@ -9,12 +9,10 @@ use tenet_cli::log::{Entry, Level};
 use tenet_cli::settings::{Settings, Source};
 use tenet_cli::value::{Urls, Value};
 
-use super::flags::{self, clustering, member};
+use super::flags::{self, PREFIX, clustering, member};
 use super::stop::invalid;
 use super::validate::{self, Invalid, NO_ADVERTISED_URLS};
 use super::{LogSettings, Notices, ServerConfig, Stop, former, from_file, host, meta, secrets};
-
-pub(super) const PREFIX: &str = "ETCD";
 
 /// The inputs of the configuration.
 #[derive(Clone, Debug)]

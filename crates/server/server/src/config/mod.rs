@@ -30,6 +30,7 @@ mod gates;
 mod host;
 mod load;
 mod meta;
+mod retention;
 mod secrets;
 mod stop;
 mod tls;

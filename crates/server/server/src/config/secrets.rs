@@ -1,7 +1,7 @@
 //! Keeps secrets out of what is logged or served about the configuration.
 
+use super::flags::PREFIX;
 use super::flags::clustering::DISCOVERY_PASSWORD;
-use super::load::PREFIX;
 
 /// What is shown in place of a secret.
 const HIDDEN: &str = "<hidden>";

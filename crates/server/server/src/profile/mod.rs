@@ -6,7 +6,7 @@ mod cpu;
 mod format;
 mod memory;
 
-use crate::pages::{problem, response};
+use crate::response::{problem, response};
 use bytes::Bytes;
 use http::{Response, StatusCode, Uri};
 use http_body_util::Full;

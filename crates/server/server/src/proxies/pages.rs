@@ -1,6 +1,6 @@
 //! The HTTP paths of a proxy: the metrics of a member, and its own metrics and health.
 
-use crate::pages::{TEXT, response};
+use crate::response::{TEXT, response};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 use http_body_util::Full;

@@ -18,19 +18,8 @@ use tonic::body::Body;
 
 use super::endpoint::Endpoint;
 use super::failure::Failure;
-use super::socket::Socket;
+use super::socket::{Peer, Socket};
 use crate::KeepAlive;
-
-/// The two ends of a connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Peer {
-    /// Address of the server: `ip:port`, or the path of a unix socket.
-    pub remote: String,
-    /// Address of this end: `ip:port`, or `@` for a unix socket.
-    pub local: String,
-    /// Whether the connection uses TLS.
-    pub secure: bool,
-}
 
 /// Servers reject pings that come more often than every five seconds.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);

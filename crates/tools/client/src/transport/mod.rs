@@ -10,7 +10,7 @@ mod pool;
 mod socket;
 
 pub(crate) use connection::Channel;
-pub use connection::Peer;
 pub(crate) use endpoint::Endpoint;
 pub(crate) use failure::Failure;
 pub(crate) use pool::{Pool, jitter};
+pub use socket::Peer;

@@ -17,7 +17,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
-use super::connection::Peer;
 use super::endpoint::Address;
 
 pub(crate) struct Socket {
@@ -209,6 +208,17 @@ impl AsyncWrite for Socket {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
+}
+
+/// The two ends of a connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Peer {
+    /// Address of the server: `ip:port`, or the path of a unix socket.
+    pub remote: String,
+    /// Address of this end: `ip:port`, or `@` for a unix socket.
+    pub local: String,
+    /// Whether the connection uses TLS.
+    pub secure: bool,
 }
 
 #[cfg(test)]

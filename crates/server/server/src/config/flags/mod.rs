@@ -112,3 +112,6 @@ static PAST: &[&Flag] = &[
     &const { past("test.coverprofile") },
     &const { past("test.outputdir") },
 ];
+
+/// The start of the names of environment variables.
+pub(super) const PREFIX: &str = "ETCD";
