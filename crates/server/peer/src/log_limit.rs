@@ -45,14 +45,14 @@ mod tests {
     #[test]
     fn a_message_is_repeated_only_after_a_while_or_a_reset() {
         let mut log_limit = LogLimit::default();
-        let start = Instant::now();
+        let (start, again) = (Instant::now(), Duration::from_millis(PEER_LOG_AGAIN_MS));
         assert!(log_limit.should_log_at("a", start));
-        assert!(!log_limit.should_log_at("a", start + Duration::from_secs(29)));
-        assert!(log_limit.should_log_at("a", start + Duration::from_secs(31)));
-        assert!(log_limit.should_log_at("b", start + Duration::from_secs(31)));
-        assert!(!log_limit.should_log_at("a", start + Duration::from_secs(31)));
+        assert!(!log_limit.should_log_at("a", start + again / 2));
+        assert!(log_limit.should_log_at("a", start + again * 2));
+        assert!(log_limit.should_log_at("b", start + again * 2));
+        assert!(!log_limit.should_log_at("a", start + again * 2));
         log_limit.reset();
-        assert!(log_limit.should_log_at("b", start + Duration::from_secs(31)));
+        assert!(log_limit.should_log_at("b", start + again * 2));
     }
 
     #[test]

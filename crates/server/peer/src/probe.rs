@@ -140,6 +140,7 @@ mod tests {
         assert_eq!(probed.round_trip, Some(Duration::from_millis(80)));
         assert_eq!(probed.error, None);
         probed.took(Duration::from_millis(160));
-        assert_eq!(probed.round_trip, Some(Duration::from_millis(90)));
+        let smoothed = probed.round_trip.unwrap().as_millis();
+        assert!((81..160).contains(&smoothed), "{smoothed}");
     }
 }

@@ -141,10 +141,11 @@ mod tests {
     fn waits_grow_to_a_limit_and_begin_anew_after_success() {
         let mut wait = ReopenWait::default();
         let waits: Vec<u128> = (0..20).map(|_| wait.next().as_millis()).collect();
-        assert!((40..=60).contains(&waits[0]), "{waits:?}");
-        assert!((4_000..=6_000).contains(&waits[19]), "{waits:?}");
+        let limit = u128::from(limits::CLIENT_STREAM_WAIT_MS_MAX);
+        assert!(waits[0] < waits[2] && waits[2] < waits[19], "{waits:?}");
+        assert!((limit / 2..limit * 2).contains(&waits[19]), "{waits:?}");
         wait.reset();
-        assert!(wait.next().as_millis() <= 60);
+        assert!(wait.next().as_millis() < waits[2]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::client::{Client, PATIENCE, frame, reply, request};
 use crate::{Server, options};
 use bytes::Bytes;
 use prost::Message;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tenet_proto::etcdserverpb as pb;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
@@ -86,12 +86,8 @@ async fn a_shutdown_waits_for_open_calls() {
     stream.send_data(put(), true).expect("sent");
     let answer = tokio::spawn(reply(answer));
     tokio::time::sleep(Duration::from_millis(50)).await;
-    let began = Instant::now();
-    server.serving.stop(Duration::from_secs(10)).await;
-    assert!(
-        began.elapsed() < Duration::from_secs(5),
-        "it waits only until the call has ended"
-    );
+    let stopped = timeout(PATIENCE, server.serving.stop(PATIENCE * 2)).await;
+    stopped.expect("it waits only until the call has ended");
     assert_eq!(
         answer.await.expect("no panic").expect("an answer").code(),
         0
@@ -129,13 +125,8 @@ async fn a_shutdown_aborts_calls_that_do_not_end() {
         .await
         .expect("sent");
     idle.read_u8().await.expect("an answer");
-    let began = Instant::now();
-    server.serving.stop(Duration::from_millis(200)).await;
-    assert!(
-        began.elapsed() < Duration::from_secs(3),
-        "{:?}",
-        began.elapsed()
-    );
+    let stopped = timeout(PATIENCE, server.serving.stop(Duration::from_millis(200))).await;
+    stopped.expect("it waits for none of them");
     timeout(PATIENCE, client.connection)
         .await
         .expect("an end")

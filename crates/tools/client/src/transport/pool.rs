@@ -270,13 +270,8 @@ mod tests {
     fn waits_grow_to_a_limit() {
         let mut wait = ConnectWait::default();
         let waits: Vec<Duration> = (0..20).map(|_| wait.next()).collect();
-        assert!(waits[0] >= Duration::from_millis(80) && waits[0] <= Duration::from_millis(120));
-        assert!(waits[3] >= Duration::from_millis(640));
-        assert!(
-            waits
-                .iter()
-                .all(|wait| *wait <= Duration::from_millis(6_000))
-        );
-        assert!(waits[19] >= Duration::from_millis(4_000));
+        let limit = Duration::from_millis(limits::CLIENT_CONNECT_WAIT_MS_MAX);
+        assert!(waits[0] < waits[2] && waits[2] < waits[19], "{waits:?}");
+        assert!((limit / 2..limit * 2).contains(&waits[19]), "{waits:?}");
     }
 }

@@ -219,7 +219,7 @@ mod tests {
 
     /// Responses of etcd 3.7.5 as etcdctl prints them. The integration test describes how to record
     /// them.
-    const RECORDED: &str = include_str!("../../tests/recorded/answers.txt");
+    const RECORDED: &str = include_str!("../../testdata/answers.txt");
 
     #[test]
     fn recorded_responses_are_printed_as_by_etcdctl() {

@@ -1,5 +1,5 @@
 //! Records what etcdctl prints, for lines that need no server, and for responses in every format.
-//! `record` writes the files (see [`crate`]); checking them needs no etcdctl.
+//! A run with `RECORD=1` writes the files (see [`crate`]); checking them needs no etcdctl.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::normal::{self, Places, Seen};
 use crate::run::{Surroundings, run};
 use crate::servers::Server;
 
-const LINES: &str = include_str!("../recorded/lines.txt");
+const LINES: &str = include_str!("lines.txt");
 
 /// An endpoint that is never called.
 const NOWHERE: &str = "127.0.0.1:1";
@@ -49,7 +49,7 @@ pub(crate) fn check_lines(ours: &Path, folder: &Path) -> Result<(), String> {
     for case in &cases {
         let expected = recorded
             .next()
-            .ok_or("some lines are not recorded; run `record`")?;
+            .ok_or("some lines are not recorded; run with RECORD=1")?;
         let found = format_line(case, &offline(case, ours, folder)?);
         if found != expected {
             unequal += 1;
@@ -60,7 +60,7 @@ pub(crate) fn check_lines(ours: &Path, folder: &Path) -> Result<(), String> {
     match (unequal, recorded.next()) {
         (0, None) => Ok(()),
         (0, Some(line)) => Err(format!(
-            "recorded, but no longer a case; run `record`: {line}"
+            "recorded, but no longer a case; run with RECORD=1: {line}"
         )),
         _ => Err("our client differs from the recorded etcdctl".to_owned()),
     }
@@ -107,7 +107,7 @@ const FORMATS: &[&str] = &[
 /// Rewrites both files.
 pub(crate) fn write(real: &Real) -> Result<(), String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/recorded");
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut lines = String::from(
         "# What etcdctl 3.7.5 prints for lines that need no server: line, exit, output, errors.\n",
     );
@@ -130,8 +130,10 @@ pub(crate) fn write(real: &Real) -> Result<(), String> {
             let _ = writeln!(answers, "\t{format}\t{}", quoted(&shown[at]));
         }
     }
-    std::fs::write(recorded.join("lines.txt"), lines).map_err(|error| error.to_string())?;
-    std::fs::write(recorded.join("answers.txt"), answers).map_err(|error| error.to_string())
+    std::fs::write(package.join("tests/etcdctl/lines.txt"), lines)
+        .map_err(|error| error.to_string())?;
+    std::fs::write(package.join("../ctl/testdata/answers.txt"), answers)
+        .map_err(|error| error.to_string())
 }
 
 fn answers_in(real: &Real, folder: &Path, format: &str) -> Result<Vec<Vec<u8>>, String> {

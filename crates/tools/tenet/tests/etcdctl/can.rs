@@ -8,9 +8,6 @@ use crate::cases::case_of;
 use crate::run::{Surroundings, run};
 use crate::servers::Server;
 
-/// The name for filters.
-pub(crate) const NAME: &str = "can";
-
 /// The user `u` has both roles, whose permissions touch, overlap and leave gaps.
 const USERS: &[&str] = &[
     "user add root:pw",
@@ -31,7 +28,7 @@ const USERS: &[&str] = &[
 const KEYS: &[&str] = &["a", "b", "c", "d", "e", "f", "g", "h", "i"];
 
 pub(crate) fn check(real: &Real, ours: &Path, folder: &Path) -> Result<(), String> {
-    let server = Server::start(&real.other_server, folder.join(NAME))?;
+    let server = Server::start(&real.other_server, folder.join("can"))?;
     let places = server.places();
     let endpoint = server.endpoint();
     let surroundings = Surroundings {
