@@ -136,7 +136,7 @@ mod tests {
     use super::*;
     use tenet_proto::raftpb::Entry;
 
-    const SOON: Duration = RAFT_COMMIT_HELD_US_MAX / 2;
+    const SOON: u64 = HOLD_US / 2;
 
     struct Leader {
         commits: HeldCommits,
@@ -175,7 +175,7 @@ mod tests {
             leader
         }
 
-        fn send(&mut self, after: Duration, messages: &[Message]) -> Vec<Message> {
+        fn send(&mut self, after: u64, messages: &[Message]) -> Vec<Message> {
             self.now += after;
             let mut messages = messages.to_vec();
             self.commits.pass(&mut messages, self.now);
@@ -183,7 +183,7 @@ mod tests {
         }
 
         /// Appends and commits. Returns the followers that hear of the commit at once.
-        fn write(&mut self, after: Duration) -> Vec<u64> {
+        fn write(&mut self, after: u64) -> Vec<u64> {
             let appends = [2, 3].map(append);
             assert_eq!(self.send(after, &appends), appends);
             let sent = self.send(5 * HOLD_US, &[2, 3].map(|to| announcement(to, 1)));
@@ -220,7 +220,7 @@ mod tests {
                 .received(&message(MessageType::AppResp, 2, 0));
             leader.commits.received(&message(kind, 3, 0));
             assert_eq!(leader.send(SOON, &[]), [announcement(3, 1)]);
-            assert_eq!(leader.write(Duration::ZERO), [3]);
+            assert_eq!(leader.write(0), [3]);
         }
     }
 
