@@ -10,9 +10,10 @@ use tenet_base::{Index, Term};
 use tenet_fuzz::config;
 use tenet_proto::etcdserverpb::{InternalRaftRequest, RangeRequest, TxnRequest};
 use tenet_state::{
-    Authorized, State, check_delete_range, check_put, check_range, check_txn, is_read_only,
-    read_range, read_txn,
+    Authorized, Response, State, check_delete_range, check_put, check_range, check_txn,
+    is_read_only, read_txn,
 };
+use tenet_store::ReadMode;
 
 /// Splits the input into pieces, each of which is preceded by a byte with its length.
 fn pieces(mut data: &[u8]) -> impl Iterator<Item = &[u8]> {
@@ -26,14 +27,17 @@ fn pieces(mut data: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 fn read(state: &State, piece: &[u8]) {
     let view = state.views().load();
+    let keys = view.keys(Authorized::internal());
     if let Ok(range) = RangeRequest::decode(piece) {
         if check_range(&range).is_ok() {
-            let _ = read_range(view.keys(Authorized::internal()), &range);
+            let _ = keys.range(&range);
         }
     }
     if let Ok(txn) = TxnRequest::decode(piece) {
         if check_txn(&txn, 128).is_ok() && is_read_only(&txn) {
-            let _ = read_txn(view.keys(Authorized::internal()), &txn);
+            if let Ok(Some(txn)) = read_txn(keys, &txn, ReadMode::Blocking) {
+                let _ = Response::Txn(txn).read_placeholders(keys, ReadMode::Blocking);
+            }
         }
     }
 }

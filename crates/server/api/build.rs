@@ -40,6 +40,9 @@ const FRONT_SERVICES: [&str; 4] = ["Lock", "Election", "Health", "Insight"];
 /// for it.
 const LONG_STREAM: &str = "RangeStream";
 
+/// Unary methods whose response may be too long for memory. The backend returns it as `Opened`.
+const OPENED: [&str; 3] = ["KvRange", "KvTxn", "KvDeleteRange"];
+
 /// Responses with a number of keys, and its field, for the log of slow requests.
 const KEY_COUNTS: [(&str, &str); 2] = [
     ("::RangeResponse", "count"),
@@ -223,18 +226,26 @@ impl Code {
 
     fn unary(&mut self, service: &Service, name: &str, doc: &str, method: &Method) {
         let (input, output, function) = (&method.input_type, &method.output_type, &method.name);
+        let (answer, open, whole) = match OPENED.contains(&name) {
+            true => (
+                &format!("Opened<{output}>"),
+                ".map_ok(Opened::Whole)",
+                ".and_then(Opened::whole)",
+            ),
+            false => (output, "", ""),
+        };
         let _ = write!(
             self.traits,
             "    {doc}\n\
-             \x20   fn {function}(&self, call: &Call, request: {input}) -> impl Answer<{output}> {{\n\
-             \x20       self.run_other::<{name}>(call, request)\n\
+             \x20   fn {function}(&self, call: &Call, request: {input}) -> impl Answer<{answer}> {{\n\
+             \x20       self.run_other::<{name}>(call, request){open}\n\
              \x20   }}\n"
         );
         let _ = write!(
             self.types,
             "impl Unary for {name} {{\n\
              \x20   fn run<B: Backend>(front: &Front<B>, call: &Call, request: {input}) -> impl Answer<{output}> {{\n\
-             \x20       {}Service::{function}({}, call, request)\n\
+             \x20       {}Service::{function}({}, call, request){whole}\n\
              \x20   }}\n}}\n",
             service.name,
             server_of(service),

@@ -2,7 +2,8 @@
 //! and runs reads on a published view.
 //!
 //! It is shared by all threads and takes no locks. A write that passes becomes a [`Prepared`]
-//! proposal. A read uses a single view, so its result is consistent.
+//! proposal. A read uses a single view, so its result is consistent. A read that finds a damaged
+//! value returns the failure, and its caller sends [`DamageSeen`](crate::ApplyInput::DamageSeen).
 
 use crate::auth_info::AuthInfo;
 use crate::corruption::{HashKv, OwnHash};
@@ -17,16 +18,16 @@ use tenet_mvcc::View;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, HashKvRequest, HashKvResponse,
-    InternalRaftRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
-    RangeResponse, ResponseHeader, TxnRequest, TxnResponse,
+    InternalRaftRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, ResponseHeader,
+    TxnRequest, TxnResponse,
 };
 use tenet_proto::membershippb::DowngradeInfoSetRequest;
 use tenet_proto::nested::decode_entry;
 use tenet_proto::prost::Message as _;
 use tenet_state::{
     Access, Auth, Authorized, Checks, Member, Quota, ReadFailure, Requester, Response, StateViews,
-    check_delete_range, check_put, check_txn, lease_grant_cost, open_txn, put_cost, read_hash_kv,
-    read_needed, read_range, read_range_cached, txn_cost,
+    check_delete_range, check_put, check_txn, lease_grant_cost, put_cost, read_hash_kv,
+    read_needed, read_txn, txn_cost,
 };
 use tenet_store::{ReadError, ReadMode};
 
@@ -255,12 +256,12 @@ impl Frontend {
     /// the past, or count compacted revisions: the caller should let it catch up before
     /// [`Frontend::prepare`].
     #[inline]
-    pub fn would_raise_quota_alarm(&self, write: &Write) -> bool {
+    pub(crate) fn would_raise_quota_alarm(&self, write: &Write) -> bool {
         self.exceeds_quota(write) && !self.has_space_alarm()
     }
 
     /// Whether the NOSPACE alarm of this member is active.
-    pub fn has_space_alarm(&self) -> bool {
+    pub(crate) fn has_space_alarm(&self) -> bool {
         self.views.load().cluster.alarms.iter().any(|alarm| {
             alarm.member_id == self.identity.member.get() && alarm.alarm() == AlarmType::Nospace
         })
@@ -270,14 +271,14 @@ impl Frontend {
     /// false if that would have to wait for the medium and `mode` does not allow it.
     ///
     /// # Errors
-    /// `Corrupt` if a value is damaged.
+    /// If a value is damaged.
     pub fn read_needed(&self, write: &Prepared, mode: ReadMode) -> Result<bool, ReadFailure> {
         // Only the damage of a value is reported, never its content.
         let view = self.views.load();
         match read_needed(view.keys(Authorized::internal()), &write.request, mode) {
             Ok(()) => Ok(true),
             Err(ReadFailure::Store(error)) if *error == ReadError::Cold => Ok(false),
-            Err(error) => self.check_damage(Err(error)),
+            Err(error) => Err(error),
         }
     }
 
@@ -288,7 +289,7 @@ impl Frontend {
     /// # Errors
     /// As [`Auth::check`]. A right that was granted just now may be missing in the view: wait for
     /// a linearizable read and check again before the client gets the error.
-    pub fn check_rights(&self, write: &Prepared) -> Result<(), ApiError> {
+    pub(crate) fn check_rights(&self, write: &Prepared) -> Result<(), ApiError> {
         let view = self.views.load();
         match view.cluster.alarms.is_empty() {
             true => view.cluster.auth.check_entry(&write.request),
@@ -301,7 +302,11 @@ impl Frontend {
     ///
     /// # Errors
     /// As [`Frontend::prepare`].
-    pub fn prepare_again(&self, rejected: Bytes, who: &AuthInfo) -> Result<Prepared, ApiError> {
+    pub(crate) fn prepare_again(
+        &self,
+        rejected: Bytes,
+        who: &AuthInfo,
+    ) -> Result<Prepared, ApiError> {
         let request = decode_entry(rejected).map_err(|_| ApiError::AuthOldRevision)?;
         self.admit(request, who)
     }
@@ -333,69 +338,27 @@ impl Frontend {
         })
     }
 
-    /// Runs a validated range request on the newest published view, if the user may read the keys.
-    ///
-    /// # Errors
-    /// Those of [`Frontend::readable`] and [`Frontend::range_in`].
-    pub fn range(
-        &self,
-        request: &RangeRequest,
-        who: &AuthInfo,
-    ) -> Result<RangeResponse, ReadFailure> {
-        let view = self.readable(&request.key, &request.range_end, who)?;
-        self.range_in(&view, request)
-    }
-
-    /// Runs a validated range request on a view that the user may read.
-    ///
-    /// # Errors
-    /// A compacted or future revision.
-    pub fn range_in(
-        &self,
-        view: &View,
-        request: &RangeRequest,
-    ) -> Result<RangeResponse, ReadFailure> {
-        let mut response = self.check_damage(read_range(view, request))?;
-        self.complete_header(&mut response.header);
-        Ok(response)
-    }
-
-    /// Like [`Frontend::range_in`], but returns `None` if it would have to wait for the medium.
-    ///
-    /// # Errors
-    /// As [`Frontend::range_in`].
-    pub fn range_cached(
-        &self,
-        view: &View,
-        request: &RangeRequest,
-    ) -> Result<Option<RangeResponse>, ReadFailure> {
-        let mut response = self.check_damage(read_range_cached(view, request))?;
-        if let Some(response) = &mut response {
-            self.complete_header(&mut response.header);
-        }
-        Ok(response)
-    }
-
     /// Runs a validated read-only transaction on the newest published view, which is returned for the
     /// placeholders of a long response. `None` if `mode` does not allow the wait.
     ///
     /// # Errors
     /// A compacted or future revision.
-    pub fn open_txn(
+    pub fn txn(
         &self,
         request: &TxnRequest,
         who: &AuthInfo,
         mode: ReadMode,
     ) -> Result<Option<(TxnResponse, Arc<View>)>, ReadFailure> {
         let view = self.readable_txn(request, who)?;
-        let mut response = self.check_damage(open_txn(&view, request, mode))?;
+        let mut response = read_txn(&view, request, mode)?;
         if let Some(response) = &mut response {
             self.complete_header(&mut response.header);
         }
         Ok(response.map(|response| (response, view)))
     }
 
-    /// The newest published keys, if the user may read this key or range in the same state.
+    /// The newest published keys, if the user may read this key or range in the same state. Every
+    /// range begins here, and goes on with [`View::open_range`].
     ///
     /// # Errors
     /// As [`Auth::check`], and `InvalidAuthToken`.
@@ -416,14 +379,6 @@ impl Frontend {
         let auth = &view.cluster.auth;
         let checks = Checks::before_proposal(auth, reader(auth, who)?);
         Ok(Arc::clone(view.keys(checks.txn(request)?)))
-    }
-
-    /// Requests the CORRUPT alarm if a value cannot be read.
-    fn check_damage<T>(&self, result: Result<T, ReadFailure>) -> Result<T, ReadFailure> {
-        if let Err(ReadFailure::Store(_)) = &result {
-            self.progress.set_damage_seen();
-        }
-        result
     }
 
     /// The hash of the store up to a revision.

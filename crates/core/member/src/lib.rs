@@ -29,6 +29,7 @@ mod awaited;
 mod boot;
 mod boot_error;
 mod budget;
+mod calls;
 mod cluster_version;
 mod compactor;
 mod consensus;
@@ -69,6 +70,10 @@ pub use auth_info::AuthInfo;
 pub use boot::{Booted, Options, boot};
 pub use boot_error::BootError;
 pub use budget::Budget;
+pub use calls::{
+    ForwardError, Forwarding, OnNewLeader, RenewalStep, Renewals, Situation, WriteRetries,
+    WriteStep,
+};
 pub use cluster_version::{next_version, propose_version};
 pub use compactor::{Compactor, Retention};
 pub use consensus::{Consensus, LagLimits};

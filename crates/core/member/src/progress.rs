@@ -32,8 +32,6 @@ pub struct Progress {
     installing: AtomicBool,
     /// The size of the store still counts revisions that were compacted.
     compacting: AtomicBool,
-    /// A reader found a damaged value, and the applier has not handled it yet.
-    damage_seen: AtomicBool,
     store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
@@ -158,15 +156,6 @@ impl Progress {
 
     pub(crate) fn set_stuck(&self, stuck: bool) {
         self.stuck.store(stuck, Ordering::Release);
-    }
-
-    /// Reports a value that cannot be read, so that the applier raises the CORRUPT alarm.
-    pub fn set_damage_seen(&self) {
-        self.damage_seen.store(true, Ordering::Release);
-    }
-
-    pub(crate) fn take_damage_seen(&self) -> bool {
-        self.damage_seen.load(Ordering::Acquire) && self.damage_seen.swap(false, Ordering::AcqRel)
     }
 
     pub(crate) fn set_compacting(&self, compacting: bool) {

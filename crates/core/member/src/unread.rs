@@ -6,7 +6,6 @@
 //! The exception is a range that is sorted by value: the applier needs the values to order the
 //! keys.
 
-use crate::progress::Progress;
 use std::sync::Arc;
 use tenet_mvcc::View;
 use tenet_state::{ReadFailure, Response};
@@ -16,7 +15,6 @@ use tenet_store::ReadMode;
 #[derive(Debug)]
 pub struct UnreadValues {
     pub(crate) view: Arc<View>,
-    pub(crate) progress: Arc<Progress>,
 }
 
 impl UnreadValues {
@@ -30,15 +28,12 @@ impl UnreadValues {
     /// does not allow waiting for them.
     ///
     /// # Errors
-    /// If a value is damaged, which raises the CORRUPT alarm. The write has taken effect.
+    /// If a value is damaged. The write has taken effect.
     pub fn read_into(&self, response: &mut Response, mode: ReadMode) -> Result<bool, ReadFailure> {
         match response.read_placeholders(&self.view, mode) {
             Ok(()) => Ok(true),
             Err(error) if error.is_cold() => Ok(false),
-            Err(error) => {
-                self.progress.set_damage_seen();
-                Err(error.into())
-            }
+            Err(error) => Err(error.into()),
         }
     }
 }

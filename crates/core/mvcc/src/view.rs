@@ -103,14 +103,6 @@ impl View {
         self.reader(&self.store).range(req)
     }
 
-    /// Like [`View::range`], but never waits for the disk.
-    ///
-    /// # Errors
-    /// Like [`View::range`], plus one that [is cold](MvccError::is_cold) instead of waiting.
-    pub fn range_cached(&self, req: &RangeRequest) -> Result<RangeResult, MvccError> {
-        self.reader(CachedView(&self.store)).range(req)
-    }
-
     /// Like [`View::range`] for a result short enough to hold in memory; otherwise returns how to
     /// read it in pieces.
     ///

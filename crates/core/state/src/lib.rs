@@ -2,7 +2,7 @@
 //!
 //! [`State`] is the writer's side, owned by the applier; [`StateViews`] is the readers' side.
 //! Beside them are the checks of a request before it is proposed ([`check_txn`] and the like,
-//! [`Quota`]) and reads from a published view ([`read_range`], [`read_txn`]).
+//! [`Quota`]) and reads from a published view ([`read_txn`]).
 //!
 //! Invariants: the effects of an entry depend only on the entries before it, never on a clock, on
 //! randomness or on this member's disk; an entry is applied as a whole or not at all; readers see
@@ -51,10 +51,7 @@ pub use members::{Member, promotion_json};
 pub use outline::{Outlined, outline};
 pub use placeholders::{GIVEN_UP, List};
 pub use quota::{Quota, lease_grant_cost, put_cost, txn_cost};
-pub use read::{
-    ReadFailure, needs_records, open_txn, read_hash_kv, read_needed, read_range, read_range_cached,
-    read_txn,
-};
+pub use read::{ReadFailure, needs_records, read_hash_kv, read_needed, read_txn};
 pub use state::{Config, State};
 pub use txn::{is_read_only, is_serializable};
 pub use version::Version;

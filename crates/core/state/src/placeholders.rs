@@ -1,5 +1,5 @@
 //! Finds and reads the placeholders that [`State::apply_unread`](crate::State::apply_unread) and
-//! [`open_txn`](crate::open_txn) leave in a response.
+//! [`read_txn`](crate::read_txn) leave in a response.
 
 use crate::Response;
 use std::convert::Infallible;

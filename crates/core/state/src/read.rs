@@ -1,13 +1,11 @@
 //! Reads from a published view, on the calling thread.
 
-use crate::Response;
-use crate::kv::{header, range_response};
+use crate::kv::header;
 use crate::txn::{self, Reader as _, ViewReader};
 use tenet_mvcc::{MvccError, View};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
-    HashKvRequest, HashKvResponse, InternalRaftRequest, RangeRequest, RangeResponse, TxnRequest,
-    TxnResponse,
+    HashKvRequest, HashKvResponse, InternalRaftRequest, TxnRequest, TxnResponse,
 };
 use tenet_store::{ReadError, ReadMode};
 
@@ -48,55 +46,16 @@ impl From<ReadFailure> for ApiError {
     }
 }
 
-/// Runs a range. The request must have passed [`crate::check_range`].
-///
-/// # Errors
-/// `Compacted`, `FutureRevision`, or an error of the store.
-pub fn read_range(view: &View, request: &RangeRequest) -> Result<RangeResponse, ReadFailure> {
-    let result = view.range(request)?;
-    Ok(range_response(view.revision().get(), result))
-}
-
-/// Like [`read_range`], but never waits for the disk: `None` if it would have to.
-///
-/// # Errors
-/// As [`read_range`].
-pub fn read_range_cached(
-    view: &View,
-    request: &RangeRequest,
-) -> Result<Option<RangeResponse>, ReadFailure> {
-    match view.range_cached(request) {
-        Ok(result) => Ok(Some(range_response(view.revision().get(), result))),
-        Err(error) if error.is_cold() => Ok(None),
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// Runs a transaction that is [read-only](crate::is_read_only) and has passed [`crate::check_txn`].
+/// Ranges that would make the response long are left as placeholders. `None` if `mode` does not
+/// allow it to wait for the disk, or to compare many keys.
 ///
 /// # Errors
 /// `Compacted` or `FutureRevision` of one of its ranges.
 ///
 /// # Panics
 /// If the path that the transaction takes holds anything but ranges.
-pub fn read_txn(view: &View, request: &TxnRequest) -> Result<TxnResponse, ReadFailure> {
-    let mut response = Response::Txn(txn::read(&ViewReader(view, ReadMode::Blocking), request)?);
-    response.read_placeholders(view, ReadMode::Blocking)?;
-    match response {
-        Response::Txn(response) => Ok(response),
-        other => unreachable!("a transaction has become {other:?}"),
-    }
-}
-
-/// Like [`read_txn`], but ranges that would make the response long are left as placeholders. `None` if
-/// `mode` does not allow it to wait for the disk, or to compare many keys.
-///
-/// # Errors
-/// As [`read_txn`].
-///
-/// # Panics
-/// As [`read_txn`].
-pub fn open_txn(
+pub fn read_txn(
     view: &View,
     request: &TxnRequest,
     mode: ReadMode,
@@ -157,9 +116,10 @@ pub fn read_hash_kv(view: &View, request: &HashKvRequest) -> Result<HashKvRespon
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::whole_txn;
     use tenet_base::{Index, LeaseId, Term};
     use tenet_proto::etcdserverpb::request_op::Request;
-    use tenet_proto::etcdserverpb::{Compare, RequestOp};
+    use tenet_proto::etcdserverpb::{Compare, RangeRequest, RequestOp};
 
     #[test]
     fn a_transaction_over_many_keys_is_left_to_a_thread_that_may_be_busy() {
@@ -184,10 +144,10 @@ mod tests {
                 ..RangeRequest::default()
             }));
             gets.success.push(RequestOp { request });
-            let expected = is_short.then_some(read_txn(&view, &compares).unwrap());
-            assert_eq!(open_txn(&view, &compares, ReadMode::Cached), Ok(expected));
-            let opened = open_txn(&view, &gets, ReadMode::Cached).unwrap().unwrap();
-            assert_eq!(opened == read_txn(&view, &gets).unwrap(), is_short);
+            let expected = is_short.then_some(whole_txn(&view, &compares).unwrap());
+            assert_eq!(read_txn(&view, &compares, ReadMode::Cached), Ok(expected));
+            let opened = read_txn(&view, &gets, ReadMode::Cached).unwrap().unwrap();
+            assert_eq!(opened == whole_txn(&view, &gets).unwrap(), is_short);
         }
     }
 }

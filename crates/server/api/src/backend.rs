@@ -12,15 +12,17 @@ use crate::{
     OverviewService, Status,
 };
 use bytes::Bytes;
-use futures_util::TryFutureExt as _;
+use prost::Message;
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::ids::MemberId;
+use tenet_base::limits::RANGE_PIECE_BYTES;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
-use tenet_proto::{ApiError, Parted, Versions};
+use tenet_proto::{ApiError, Code, Parted, Versions};
 
 /// A backend. A clone is another handle to the same backend.
 pub trait Backend:
@@ -36,35 +38,11 @@ pub trait Backend:
     + Sync
     + 'static
 {
-    /// The rest of a Range response that is too long to be held in memory.
-    type LongRange: LongRange;
-    /// The responses of a `RangeStream` call.
-    type Chunks: RangeChunks<Range = Self::LongRange>;
+    /// The responses of a `RangeStream` call. Each must be read to its end before the next is taken.
+    type Chunks: Messages<LongResponse>;
     /// The watches of one stream.
     type Watches: WatchStream;
 
-    /// Runs Range, for a transport that can send a long response while it is read.
-    fn open_range(
-        &self,
-        call: &Call,
-        request: pb::RangeRequest,
-    ) -> impl Answer<RangeAnswer<Self::LongRange>>;
-    /// The same for Txn.
-    fn open_txn(
-        &self,
-        call: &Call,
-        request: pb::TxnRequest,
-    ) -> impl Answer<Opened<pb::TxnResponse>> {
-        self.txn(call, request).map_ok(Opened::Whole)
-    }
-    /// The same for DeleteRange.
-    fn open_delete_range(
-        &self,
-        call: &Call,
-        request: pb::DeleteRangeRequest,
-    ) -> impl Answer<Opened<pb::DeleteRangeResponse>> {
-        self.delete_range(call, request).map_ok(Opened::Whole)
-    }
     /// Announces the first keys of ranges that are about to run, so that their cache misses can overlap.
     /// The calls are not admitted yet. It must not wait, and changes no result.
     fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
@@ -132,21 +110,56 @@ pub trait Backend:
     fn collect(&self, page: &mut Page);
 }
 
-/// The response to a Range.
+/// The response to a Range, a Txn or a DeleteRange, which can have many key-values.
 #[derive(Debug)]
-pub enum RangeAnswer<L> {
-    /// A complete response.
-    Whole(pb::RangeResponse),
-    /// A long response, whose key-values are read while it is sent.
-    Long(L),
-}
-
-/// The response to another call that can have many key-values.
 pub enum Opened<T> {
     /// A complete response.
     Whole(T),
-    /// The header of a long one, and all of its bytes.
-    Long(Option<pb::ResponseHeader>, Box<dyn Pieces>),
+    /// A response that is too long to be held in memory.
+    Long(Box<LongResponse>),
+}
+
+impl<T: Message + Default> Opened<T> {
+    /// Reads all of the response, for a caller inside the server that expects few key-values.
+    ///
+    /// # Errors
+    /// If a piece cannot be read.
+    pub async fn whole(self) -> Result<T, Status> {
+        let mut long = match self {
+            Opened::Whole(response) => return Ok(response),
+            Opened::Long(long) => long,
+        };
+        // The order of fields does not matter to a decoder.
+        let mut encoded = long.frame.encode_to_vec();
+        read_all(&mut *long.pieces, &mut encoded).await?;
+        T::decode(Bytes::from(encoded))
+            .map_err(|error| Status::new(Code::Internal, error.to_string()))
+    }
+}
+
+/// Appends all pieces to `out`.
+pub(crate) async fn read_all(pieces: &mut dyn Pieces, out: &mut Vec<u8>) -> Result<(), Status> {
+    loop {
+        match pieces.next(RANGE_PIECE_BYTES).await? {
+            piece if piece.is_empty() => return Ok(()),
+            piece => out.extend_from_slice(&piece),
+        }
+    }
+}
+
+/// A response whose key-values are read while they are sent.
+pub struct LongResponse {
+    /// The fields around the pieces: the header, which is the first field of every response, and for
+    /// a range also `more` and `count`.
+    pub frame: pb::RangeResponse,
+    /// All other fields.
+    pub pieces: Box<dyn Pieces>,
+}
+
+impl std::fmt::Debug for LongResponse {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:?} and {} bytes", self.frame, self.pieces.len_bytes())
+    }
 }
 
 /// Encoded fields of a response, which are read while they are sent.
@@ -169,21 +182,6 @@ pub trait Pieces: Send {
 /// The future of [`Pieces::next`].
 pub type NextPiece<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Status>> + Send + 'a>>;
 
-/// A Range response whose pieces are its key-values.
-pub trait LongRange: Pieces {
-    /// The response without its key-values.
-    fn without_kvs(&self) -> &pb::RangeResponse;
-}
-
-/// The responses of a `RangeStream` call, which are created one by one.
-pub trait RangeChunks: Send {
-    /// A response.
-    type Range: LongRange;
-    /// The next response. It must be read to its end before the next call. `None` after the last
-    /// and after an error.
-    fn next(&mut self) -> impl Future<Output = Option<Result<Self::Range, Status>>> + Send;
-}
-
 /// The responses of a call that streams them, which are created one by one.
 pub trait Messages<T>: Send {
     /// Bytes that are sent before other calls of the connection get a turn. Messages that cost little
@@ -200,33 +198,18 @@ pub trait WatchStream: Send + 'static {
     fn takes_requests(&self) -> bool;
     /// Handles a request of the client.
     fn request(&mut self, request: pb::WatchRequest);
-    /// Appends encoded `WatchResponse`s, up to about `budget_bytes`, without blocking. An error
-    /// ends the stream.
+    /// Appends encoded `WatchResponse`s, up to about `budget_bytes`, without blocking. Returns whether
+    /// there may be more. If not, the waker is woken once there are.
     ///
     /// # Errors
-    /// If the history cannot be read, or the member is stopping.
+    /// If the history cannot be read, or the member is stopping. The stream has ended then.
     fn pull(
         &mut self,
         waker: &Waker,
         budget_bytes: usize,
-        out: &mut Vec<Bytes>,
-    ) -> Result<Pulled, ApiError>;
-    /// Does the same, but may leave events apart that several responses share, and long responses unread.
-    ///
-    /// # Errors
-    /// As [`WatchStream::pull`].
-    fn pull_parted(
-        &mut self,
-        waker: &Waker,
-        budget_bytes: usize,
-        out: &mut Vec<Parted>,
-    ) -> Result<Pulled, ApiError> {
-        let mut whole = Vec::new();
-        let pulled = self.pull(waker, budget_bytes, &mut whole);
-        out.extend(whole.into_iter().map(Parted::from));
-        pulled
-    }
-    /// The responses that follow those of a pull which has returned [`Pulled::Long`].
+        out: &mut VecDeque<Parted>,
+    ) -> Result<bool, ApiError>;
+    /// The long responses that follow those of the last pull. They must be taken before the next.
     fn take_long(&mut self) -> Vec<Box<dyn Pieces>> {
         Vec::new()
     }
@@ -234,26 +217,6 @@ pub trait WatchStream: Send + 'static {
     fn set_frugal(&mut self, is_frugal: bool) {
         let _ = is_frugal;
     }
-    /// Pulls after [`Pulled::Cold`], waiting for the disk. More responses may follow.
-    fn pull_waiting(
-        self,
-        budget_bytes: usize,
-    ) -> impl Future<Output = Result<(Self, Vec<Bytes>), ApiError>> + Send + 'static
-    where
-        Self: Sized;
-}
-
-/// What remains after a pull.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pulled {
-    /// Nothing. The waker is woken when there is something.
-    All,
-    /// Possibly more. Pull again after other calls have run.
-    Part,
-    /// A response that must be read from disk.
-    Cold,
-    /// Responses that must be taken with [`WatchStream::take_long`].
-    Long,
 }
 
 /// The future of a response.

@@ -13,8 +13,8 @@ use crate::record::Observers;
 use crate::slow::{Described, SlowLog};
 use crate::trace::Sampler;
 use crate::{
-    Answer, Backend, Budget, Call, Fallback, Kind, Messages, Method, Origin, RangeAnswer, Record,
-    Rpc, ServerStream, Status, Tracer, Unary,
+    Answer, Backend, Budget, Call, Fallback, Kind, Messages, Method, Opened, Origin, Record, Rpc,
+    ServerStream, Status, Tracer, Unary,
 };
 use futures_util::future::Either;
 use prost::Message as _;
@@ -22,7 +22,7 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::RangeRequest;
+use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse};
 use tokio::time::Instant;
 
 /// Settings for calls, from flags.
@@ -125,7 +125,7 @@ impl<B: Backend> Front<B> {
         requires_leader: bool,
     ) -> Result<(), Status> {
         let backend = &self.0.backend;
-        // Whether a read is serializable is known only from its request: see `open_range`.
+        // Whether a read is serializable is known only from its request: see `range`.
         if call.method.policy().learner == Learner::Rejects && backend.is_learner() {
             return Err(ApiError::NotSupportedForLearner.into());
         }
@@ -180,15 +180,11 @@ impl<B: Backend> Front<B> {
     /// # Errors
     /// As etcd's Range.
     #[inline]
-    pub fn open_range(
-        &self,
-        call: &Call,
-        request: RangeRequest,
-    ) -> impl Answer<RangeAnswer<B::LongRange>> {
+    pub fn range(&self, call: &Call, request: RangeRequest) -> impl Answer<Opened<RangeResponse>> {
         if !request.serializable && self.0.backend.is_learner() {
             return Either::Left(ready(Err(ApiError::NotSupportedForLearner.into())));
         }
-        Either::Right(self.0.backend.open_range(call, request))
+        Either::Right(self.0.backend.range(call, request))
     }
 
     /// Runs a call that a part of the server makes for the client of `outer`. It is logged if it is

@@ -30,12 +30,10 @@ mod status;
 mod steps;
 mod token;
 mod trace;
-mod watches;
 
 pub use audit::{Audit, AuditEvents};
 pub use backend::{
-    Answer, Backend, LongRange, Messages, NextPiece, Opened, Pieces, Pulled, RangeAnswer,
-    RangeChunks, WatchStream,
+    Answer, Backend, LongResponse, Messages, NextPiece, Opened, Pieces, WatchStream,
 };
 pub use budget::{Budget, Hold};
 pub use call::{Call, Caller, Credentials, Origin, TraceContext};
@@ -47,4 +45,3 @@ pub use status::{Status, code_name};
 pub use steps::{StepTimes, Steps};
 pub use token::Token;
 pub use trace::{SampledCall, TracedCall, Tracer};
-pub use watches::PolledWatches;

@@ -1,7 +1,8 @@
 //! All methods, as types and as a table. The build script generates them from the .proto files.
 
-use crate::{Answer, Backend, Call, Front, Messages, Status};
+use crate::{Answer, Backend, Call, Front, Messages, Opened, Status};
 use bytes::Bytes;
+use futures_util::TryFutureExt as _;
 use prost::{DecodeError, Message};
 use std::convert::Infallible;
 use std::future::Future;

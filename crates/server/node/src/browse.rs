@@ -3,16 +3,21 @@
 //! The rights of the caller are checked anew for each step of a query, and no step follows once the
 //! caller has gone.
 
-use crate::LocalMember;
+use crate::Node;
+use crate::reads::read_error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use tenet_api::{BrowseService, Call, Messages, Status};
+use tenet_api::{Backend as _, BrowseService, Call, Messages, Status};
 use tenet_base::Revision;
 use tenet_base::limits::SEPARATOR_BYTES_MAX;
 use tenet_browse::{Changes, Children, History, Outline, Query, Search};
+use tenet_member::AuthInfo;
+use tenet_mvcc::{MvccError, View};
+use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::tenetpb::{self as pb, Moment, Span};
 use tenet_proto::{ApiError, Code};
+use tenet_state::check_range;
 
-impl BrowseService for LocalMember {
+impl BrowseService for Node {
     async fn children(
         &self,
         call: &Call,
@@ -23,7 +28,7 @@ impl BrowseService for LocalMember {
         let (_, mut response) = self
             .respond(call, &span, Children::new(&span, &request))
             .await?;
-        response.header = Some(self.node.header());
+        response.header = Some(self.header());
         Ok(response)
     }
 
@@ -37,7 +42,7 @@ impl BrowseService for LocalMember {
         let (_, mut response) = self
             .respond(call, &span, Outline::new(&span, &request))
             .await?;
-        response.header = Some(self.node.header());
+        response.header = Some(self.header());
         Ok(response)
     }
 
@@ -50,7 +55,7 @@ impl BrowseService for LocalMember {
         let (_, mut response) = self
             .respond(call, &span, Changes::new(&span, &request))
             .await?;
-        response.header = Some(self.node.header());
+        response.header = Some(self.header());
         Ok(response)
     }
 
@@ -66,7 +71,7 @@ impl BrowseService for LocalMember {
         let (_, mut response) = self
             .respond(call, &span, History::new(&span, request.limit))
             .await?;
-        response.header = Some(self.node.header());
+        response.header = Some(self.header());
         Ok(response)
     }
 
@@ -77,12 +82,10 @@ impl BrowseService for LocalMember {
     ) -> Result<impl Messages<pb::SearchResponse> + 'static, Status> {
         let span = self.admit(request.span.as_ref()).await?;
         let (who, searched) = (self.user_of(call), span.clone());
-        let compiled = self
-            .node
-            .browse(&span, &who, move |_| Ok(Search::new(&searched, &request)));
+        let compiled = self.browse(&span, &who, move |_| Ok(Search::new(&searched, &request)));
         let search = compiled.await?.map_err(invalid)?;
         Ok(Matches {
-            member: self.clone(),
+            node: self.clone(),
             call: call.clone(),
             span,
             search: Some(search),
@@ -97,7 +100,7 @@ impl BrowseService for LocalMember {
         let compact_revision = self.compact_revision();
         let moments = self.timeline.lock().since(compact_revision);
         Ok(pb::TimelineResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
             compact_revision,
             moments,
         })
@@ -112,23 +115,23 @@ impl BrowseService for LocalMember {
             let object = tenet_kubernetes::object(&request.value);
             object.map(|object| object.map(|object| object.to_string()))
         };
-        let json = self.node.compute(decode).await?.map_err(invalid)?;
+        let json = self.browsing.run(decode).await?.map_err(invalid)?;
         Ok(pb::DecodeResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
             json: json.unwrap_or_default(),
         })
     }
 }
 
-impl LocalMember {
+impl Node {
     /// Notes the newest revision at each full second, once the member has caught up. Never completes.
     pub async fn keep_timeline(self) {
-        self.node.ready().await;
+        self.ready().await;
         loop {
             let now = SystemTime::now()
                 .duration_since(UNIX_EPOCH)
                 .unwrap_or_default();
-            let revision = self.node.views().load().revision().get();
+            let revision = self.views().load().revision().get();
             self.timeline.lock().note(Moment {
                 unix_s: now.as_secs() as i64,
                 revision,
@@ -139,8 +142,7 @@ impl LocalMember {
 
     /// The compact revision; zero if there was no compaction.
     pub(crate) fn compact_revision(&self) -> i64 {
-        self.node
-            .views()
+        self.views()
             .load()
             .compact_revision()
             .map_or(0, Revision::get)
@@ -150,12 +152,31 @@ impl LocalMember {
     async fn admit(&self, span: Option<&Span>) -> Result<Span, ApiError> {
         let span = span.ok_or(ApiError::EmptyKey)?;
         if !span.serializable {
-            if self.node.is_learner() {
+            if self.is_learner() {
                 return Err(ApiError::NotSupportedForLearner);
             }
-            self.node.await_newest().await?;
+            self.read_barrier().await?;
         }
         Ok(span.clone())
+    }
+
+    /// Runs `step` on a blocking thread and the newest view, if the user may read the span, to which the
+    /// step must keep.
+    async fn browse<T: Send + 'static>(
+        &self,
+        span: &Span,
+        who: &AuthInfo,
+        step: impl FnOnce(&View) -> Result<T, MvccError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let range = RangeRequest {
+            key: span.key.clone(),
+            range_end: span.range_end.clone(),
+            ..RangeRequest::default()
+        };
+        check_range(&range)?;
+        let view = self.readable(&range, who)?;
+        let result = self.browsing.run(move || step(&view)).await?;
+        result.map_err(|error| read_error(error.into()))
     }
 
     /// Runs a query up to its next response.
@@ -167,9 +188,7 @@ impl LocalMember {
     ) -> Result<(Q, Q::Response), Status> {
         loop {
             let who = self.user_of(call);
-            let step = self
-                .node
-                .browse(span, &who, move |view| Ok((query.step(view)?, query)));
+            let step = self.browse(span, &who, move |view| Ok((query.step(view)?, query)));
             match step.await? {
                 (Some(response), query) => return Ok((query, response)),
                 (None, unfinished) => query = unfinished,
@@ -180,7 +199,7 @@ impl LocalMember {
 
 /// The responses of a search.
 struct Matches {
-    member: LocalMember,
+    node: Node,
     call: Call,
     span: Span,
     /// `None` after an error.
@@ -193,10 +212,10 @@ impl Messages<pb::SearchResponse> for Matches {
         if search.has_ended() {
             return search.take_error().map(|error| Err(invalid(error)));
         }
-        let stepped = self.member.respond(&self.call, &self.span, search).await;
+        let stepped = self.node.respond(&self.call, &self.span, search).await;
         Some(stepped.map(|(search, mut response)| {
             self.search = Some(search);
-            response.header = Some(self.member.node.header());
+            response.header = Some(self.node.header());
             response
         }))
     }

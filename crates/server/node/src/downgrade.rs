@@ -17,7 +17,7 @@ impl Node {
     ///
     /// # Errors
     /// As etcd's Downgrade.
-    pub async fn downgrade(
+    pub(crate) async fn run_downgrade(
         &self,
         request: DowngradeRequest,
     ) -> Result<DowngradeResponse, ApiError> {
@@ -44,7 +44,7 @@ impl Node {
         }
         let version = self.views().load().cluster.cluster_version;
         Ok(DowngradeResponse {
-            header: Some(self.header()),
+            header: Some(self.frontend.header()),
             version: version.map_or_else(String::new, |v| format!("{}.{}", v.major, v.minor)),
         })
     }

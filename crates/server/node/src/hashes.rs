@@ -3,7 +3,8 @@
 //! Each is a pass over all keys, on a blocking thread. That thread keeps its priority,
 //! since a peer waits for it no longer than for any request.
 
-use crate::node::{Node, read_error};
+use crate::Node;
+use crate::reads::read_error;
 use std::time::Instant;
 use tenet_member::corruption::OwnHash;
 use tenet_member::{ApplyInput, Frontend, Outcome};
@@ -20,7 +21,10 @@ impl Node {
     ///
     /// # Errors
     /// A compacted or future revision.
-    pub async fn hash_kv(&self, request: HashKvRequest) -> Result<HashKvResponse, ApiError> {
+    pub(crate) async fn hash_keys(
+        &self,
+        request: HashKvRequest,
+    ) -> Result<HashKvResponse, ApiError> {
         let turn = turn().await?;
         self.hash_with(move |frontend| (frontend.hash_kv(&request), turn).0)
             .await?
@@ -31,7 +35,7 @@ impl Node {
     ///
     /// # Errors
     /// If the member stops meanwhile.
-    pub async fn own_hash(&self) -> Result<OwnHash, ApiError> {
+    pub(crate) async fn own_hash(&self) -> Result<OwnHash, ApiError> {
         self.hash_with(Frontend::own_hash).await
     }
 
@@ -39,15 +43,15 @@ impl Node {
     ///
     /// # Errors
     /// If the member stops meanwhile.
-    pub async fn hash(&self) -> Result<HashResponse, ApiError> {
+    pub(crate) async fn hash_state(&self) -> Result<HashResponse, ApiError> {
         let turn = turn().await?;
         let Ok(Outcome::Hash(job)) = self.ask_applier(ApplyInput::Hash).await else {
             return Err(ApiError::Stopped);
         };
-        let header = Some(self.header());
+        let header = Some(self.frontend.header());
         let begin = Instant::now();
         let hash = on_other_thread(move || (job.run(), turn).0).await?;
-        self.metrics().hashes.record(begin.elapsed());
+        self.threads.metrics.hashes.record(begin.elapsed());
         Ok(HashResponse { header, hash })
     }
 
@@ -56,8 +60,8 @@ impl Node {
         hash: impl FnOnce(&Frontend) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let (node, begin) = (self.clone(), Instant::now());
-        let hashed = on_other_thread(move || hash(node.frontend())).await?;
-        self.metrics().revision_hashes.record(begin.elapsed());
+        let hashed = on_other_thread(move || hash(&node.frontend)).await?;
+        self.threads.metrics.revision_hashes.record(begin.elapsed());
         Ok(hashed)
     }
 }

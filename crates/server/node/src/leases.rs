@@ -1,309 +1,218 @@
-//! The lease part of the node API.
+//! The Lease service, and the renewals of keep-alive streams.
 //!
 //! Grants and revokes are writes. Renewals and queries go to the lessor of the leader, on the
 //! calling task: it answers at once, or registers a waiter that is completed when a retry makes
 //! sense.
 
-use crate::forward::OnNewLeader;
-use crate::node::{Node, unexpected};
+use crate::node::Node;
+use crate::task::own_task;
+use crate::write::unpack;
+use tenet_api::policy::Rights;
+use tenet_api::{Backend as _, Call, LeaseService, Status};
 use tenet_base::LeaseId;
 use tenet_member::{
-    ApplyInput, AuthInfo, Input, LeaseCounts, Outcome, Remaining, Renewal, Witness, Write,
+    ApplyInput, AuthInfo, Input, Outcome, Remaining, RenewalStep, Renewals, Witness, Write,
 };
 use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
-    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
-};
+use tenet_proto::etcdserverpb as pb;
 use tenet_runtime::{Answered, TaskWaiter};
-use tenet_state::{Access, Response};
+use tenet_state::Access;
 
-/// The result of one attempt to renew several leases.
-#[derive(Default)]
-struct Pass {
-    /// Positions of the leases that are not renewed yet.
-    left: Vec<usize>,
-    /// Wake-ups for a retry. If there are none, leadership has to be confirmed first.
-    wakeups: Vec<Answered>,
-    /// The leases wait for a proposal that the lessor has ready.
-    urgent: bool,
-}
+/// Lists of all leases, or of the keys of one, that are made at once. Further ones wait.
+pub(crate) const LISTINGS_MAX: usize = 16;
 
-impl Node {
-    /// Grants a lease.
-    ///
-    /// # Errors
-    /// As etcd's LeaseGrant.
-    pub async fn lease_grant(
+impl LeaseService for Node {
+    async fn lease_grant(
         &self,
-        request: LeaseGrantRequest,
-    ) -> Result<LeaseGrantResponse, ApiError> {
-        match self.write_as_member(Write::LeaseGrant(request)).await? {
-            Response::LeaseGrant(response) => Ok(response),
-            other => unexpected(&other),
-        }
+        call: &Call,
+        request: pb::LeaseGrantRequest,
+    ) -> Result<pb::LeaseGrantResponse, Status> {
+        let written = self.write(Write::LeaseGrant(request), &AuthInfo::Member, Some(call));
+        Ok(unpack!(LeaseGrant, written.await?.0))
     }
 
-    /// Ends a lease and deletes the keys on it.
-    ///
-    /// # Errors
-    /// As etcd's LeaseRevoke.
-    pub async fn lease_revoke(
+    async fn lease_revoke(
         &self,
-        request: LeaseRevokeRequest,
-        who: &AuthInfo,
-    ) -> Result<LeaseRevokeResponse, ApiError> {
-        match self.write(Write::LeaseRevoke(request), who).await? {
-            Response::LeaseRevoke(response) => Ok(response),
-            other => unexpected(&other),
-        }
+        call: &Call,
+        request: pb::LeaseRevokeRequest,
+    ) -> Result<pb::LeaseRevokeResponse, Status> {
+        self.check_rights(call, Rights::User).await?;
+        let who = self.user_of(call);
+        let written = self.write(Write::LeaseRevoke(request), &who, Some(call));
+        Ok(unpack!(LeaseRevoke, written.await?.0))
     }
 
-    /// Renews a lease. For a lease that does not exist the response has a TTL of 0, as in etcd.
-    ///
-    /// # Errors
-    /// If there is no leader, or the request times out.
-    pub async fn lease_keep_alive(
+    /// The TTL is negative if the revoke is overdue. A lease that does not exist has -1, and a granted
+    /// TTL of 0.
+    async fn lease_time_to_live(
         &self,
-        request: LeaseKeepAliveRequest,
-        who: &AuthInfo,
-    ) -> Result<LeaseKeepAliveResponse, ApiError> {
-        let mut responses = self.lease_keep_alive_all(vec![request], who).await?;
-        Ok(responses.pop().expect("one response for each request"))
-    }
-
-    /// Renews leases together, with one confirmation of leadership for all of them.
-    ///
-    /// # Errors
-    /// As [`Node::lease_keep_alive`]. Some of the leases may have been renewed all the same.
-    pub async fn lease_keep_alive_all(
-        &self,
-        requests: Vec<LeaseKeepAliveRequest>,
-        who: &AuthInfo,
-    ) -> Result<Vec<LeaseKeepAliveResponse>, ApiError> {
-        // As in etcd, the header is taken before the renewal.
-        let header = self.header();
-        let ids: Vec<LeaseId> = requests.iter().map(|request| LeaseId(request.id)).collect();
-        self.check_lease_rights(Some(&ids), who, Access::Write)
-            .await?;
-        let ttls = self.renew_all(&ids).await?;
-        let responses = ids
-            .iter()
-            .zip(ttls)
-            .map(|(id, ttl)| LeaseKeepAliveResponse {
-                header: Some(header),
-                id: id.get(),
-                ttl,
-            });
-        Ok(responses.collect())
-    }
-
-    /// Renews leases here if this member leads, else on the leader.
-    async fn renew_all(&self, ids: &[LeaseId]) -> Result<Vec<i64>, ApiError> {
-        loop {
-            let ask = |leader| self.forward_renewals(leader, ids.to_vec());
-            if let Some(ttls) = self.forward(OnNewLeader::Repeat, ask).await? {
-                return Ok(ttls);
-            }
-            tokio::select! {
-                renewed = self.renew_witnessed(ids, None) => return renewed,
-                () = self.follows() => {}
-            }
-        }
-    }
-
-    /// Renews leases on this member, waiting until it leads. Returns each TTL in seconds, or 0 if the
-    /// lease does not exist. Leases that can be renewed at once are not delayed by others that have to wait.
-    /// A witness may save the round that confirms leadership.
-    ///
-    /// # Errors
-    /// If this member does not become leader in time, or the request times out.
-    pub async fn renew_witnessed(
-        &self,
-        ids: &[LeaseId],
-        witness: Option<Witness>,
-    ) -> Result<Vec<i64>, ApiError> {
-        let mut ttls = vec![0; ids.len()];
-        let mut left: Vec<usize> = (0..ids.len()).collect();
-        let mut confirmed = false;
-        loop {
-            if self.mailboxes().is_stopping() {
-                return Err(ApiError::Stopped);
-            }
-            let pass = self.try_renewals(ids, &left, confirmed, &mut ttls)?;
-            if pass.left.is_empty() {
-                return Ok(ttls);
-            }
-            left = pass.left;
-            if pass.urgent
-                && let Some(batch) = self.lessor().batch()
-            {
-                self.mailboxes().request(batch);
-            }
-            confirmed = pass.wakeups.is_empty();
-            if confirmed {
-                // If leadership was lost meanwhile, the lessor notices at the retry.
-                let leases = left.iter().map(|at| ids[*at]).collect();
-                let read = |waiter| Input::ReadLeases {
-                    leases,
-                    witness,
-                    waiter,
-                };
-                self.barrier(read).await?;
-            }
-            for wakeup in pass.wakeups {
-                self.wait_for_lessor(Some(wakeup)).await?;
-            }
-        }
-    }
-
-    /// Tries to renew the leases at the positions `open` of `ids`, without waiting.
-    fn try_renewals(
-        &self,
-        ids: &[LeaseId],
-        open: &[usize],
-        confirmed: bool,
-        ttls: &mut [i64],
-    ) -> Result<Pass, ApiError> {
-        let now_ms = self.now_ms();
-        let mut pass = Pass::default();
-        for (n, &at) in open.iter().enumerate() {
-            let mut kept = None;
-            let renewal = self.lessor().renew(ids[at], now_ms, confirmed, || {
-                let (waiter, receiver) = TaskWaiter::new();
-                kept = Some(receiver);
-                waiter
-            });
-            match renewal {
-                Renewal::Renewed(ttl_s) => ttls[at] = ttl_s,
-                Renewal::NotFound => ttls[at] = 0,
-                Renewal::Refused(error) => return Err(error),
-                // The result would be the same for the rest.
-                Renewal::Unsure => {
-                    pass.left.extend(&open[n..]);
-                    break;
-                }
-                Renewal::Waits { urgent } => {
-                    pass.urgent |= urgent;
-                    pass.wakeups.extend(kept);
-                    if !self.lessor().leads() {
-                        pass.left.extend(&open[n..]);
-                        break;
-                    }
-                    pass.left.push(at);
-                }
-            }
-        }
-        Ok(pass)
-    }
-
-    /// Waits until the lessor completes the waiter of `kept`.
-    async fn wait_for_lessor(&self, kept: Option<Answered>) -> Result<(), ApiError> {
-        let answered = kept.expect("the lessor asked for a waiter");
-        // A waiter that was registered after the lessor had stopped is never completed.
-        if self.mailboxes().is_stopping() {
-            return Err(ApiError::Stopped);
-        }
-        answered.result().await.map(drop)
-    }
-
-    /// The remaining TTL of a lease, which is negative if its revoke is overdue. A lease that does
-    /// not exist has -1, and a granted TTL of 0.
-    ///
-    /// # Errors
-    /// If there is no leader, or the request times out.
-    pub async fn lease_time_to_live(
-        &self,
-        request: LeaseTimeToLiveRequest,
-        who: &AuthInfo,
-    ) -> Result<LeaseTimeToLiveResponse, ApiError> {
+        call: &Call,
+        request: pb::LeaseTimeToLiveRequest,
+    ) -> Result<pb::LeaseTimeToLiveResponse, Status> {
+        self.check_rights(call, Rights::User).await?;
         let (id, keys) = (LeaseId(request.id), request.keys);
+        let _turn;
         if keys {
-            self.check_lease_rights(Some(&[id]), who, Access::Read)
+            _turn = self.listings.acquire().await;
+            let who = self.user_of(call);
+            self.check_lease_rights(Some(&[id]), &who, Access::Read)
                 .await?;
         }
-        loop {
-            let ask = |leader| self.forward_time_to_live(leader, id, keys);
-            let forwarded = self.forward(OnNewLeader::Repeat, ask);
-            match forwarded.await {
-                Ok(Some(response)) => {
-                    let header = Some(self.header());
-                    return Ok(LeaseTimeToLiveResponse { header, ..response });
-                }
-                Err(ApiError::LeaseNotFound) => {
-                    return Ok(LeaseTimeToLiveResponse {
-                        header: Some(self.header()),
-                        id: request.id,
-                        ttl: -1,
-                        ..LeaseTimeToLiveResponse::default()
-                    });
-                }
-                Err(error) => return Err(error),
-                Ok(None) => {}
-            }
-            tokio::select! {
-                answered = self.time_to_live_here(request) => return answered,
-                () = self.follows() => {}
-            }
-        }
-    }
-
-    /// Like [`Node::lease_time_to_live`], answered by this member, waiting until it leads.
-    ///
-    /// # Errors
-    /// If the request times out, or leadership changes meanwhile.
-    pub async fn time_to_live_here(
-        &self,
-        request: LeaseTimeToLiveRequest,
-    ) -> Result<LeaseTimeToLiveResponse, ApiError> {
-        let id = LeaseId(request.id);
-        let mut response = LeaseTimeToLiveResponse {
-            id: request.id,
-            ttl: -1,
-            ..LeaseTimeToLiveResponse::default()
+        let response = self.on_leader(
+            |peers, leader| peers.ask_time_to_live(leader, id, keys),
+            || self.time_to_live_here(id, keys),
+        );
+        let mut response = match response.await {
+            Err(ApiError::LeaseNotFound) => pb::LeaseTimeToLiveResponse {
+                id: request.id,
+                ttl: -1,
+                ..pb::LeaseTimeToLiveResponse::default()
+            },
+            response => response?,
         };
-        let term = self.progress().term();
-        if let Some((remaining_s, granted_s)) = self.remaining(id).await? {
-            let keys = if request.keys {
-                self.lease_keys(id).await?
-            } else {
-                Some(Vec::new())
-            };
-            if self.progress().term() != term {
-                return Err(ApiError::LeaderChanged);
-            }
-            // No keys: the lease was revoked meanwhile.
-            if let Some(keys) = keys {
-                response.ttl = remaining_s;
-                response.granted_ttl = granted_s;
-                response.keys = keys;
-            }
-        }
         response.header = Some(self.header());
         Ok(response)
     }
 
-    async fn remaining(&self, id: LeaseId) -> Result<Option<(i64, i64)>, ApiError> {
-        loop {
-            self.read_barrier().await?;
-            if self.mailboxes().is_stopping() {
+    /// All leases that this member knows, by deadline. Runs in a separate task, since that may take long.
+    async fn lease_leases(
+        &self,
+        call: &Call,
+        _: pb::LeaseLeasesRequest,
+    ) -> Result<pb::LeaseLeasesResponse, Status> {
+        let _turn = self.listings.acquire().await;
+        let (node, who) = (self.clone(), self.user_of(call).into_owned());
+        let list = own_task(async move {
+            node.check_lease_rights(None, &who, Access::Read).await?;
+            let lessor = std::sync::Arc::clone(&node.lessor);
+            let leases = node.cold_reads.run(move || lessor.by_deadline()).await?;
+            let leases = leases
+                .into_iter()
+                .map(|id| pb::LeaseStatus { id: id.get() });
+            Ok(pb::LeaseLeasesResponse {
+                header: Some(node.header()),
+                leases: leases.collect(),
+            })
+        });
+        list.await
+    }
+}
+
+impl Node {
+    /// Renews the leases of a client together. A lease that does not exist gets a TTL of 0, as in etcd.
+    pub(crate) async fn renew_for(
+        &self,
+        call: &Call,
+        requests: Vec<pb::LeaseKeepAliveRequest>,
+    ) -> Result<Vec<pb::LeaseKeepAliveResponse>, Status> {
+        self.check_signed_login(call)?;
+        let who = self.user_of(call);
+        // As in etcd, the header is taken before the renewal.
+        let header = Some(self.header());
+        let ids: Vec<LeaseId> = requests.iter().map(|request| LeaseId(request.id)).collect();
+        self.check_lease_rights(Some(&ids), &who, Access::Write)
+            .await?;
+        let ttls = self.on_leader(
+            |peers, leader| peers.ask_to_renew(leader, ids.clone()),
+            || self.renew_here(&ids, None),
+        );
+        let response = |(id, ttl): (&LeaseId, i64)| pb::LeaseKeepAliveResponse {
+            header,
+            id: id.get(),
+            ttl,
+        };
+        Ok(ids.iter().zip(ttls.await?).map(response).collect())
+    }
+
+    /// Executes the steps of [`Renewals`] on this member, waiting until it leads. A witness may save the
+    /// round that confirms leadership.
+    pub(crate) async fn renew_here(
+        &self,
+        ids: &[LeaseId],
+        witness: Option<Witness>,
+    ) -> Result<Vec<i64>, ApiError> {
+        let mut renewals = Renewals::new(ids);
+        while !self.threads.mailboxes.is_stopping() {
+            let mut wakeups = Vec::new();
+            match renewals.attempt(&self.lessor, self.now_ms(), || new_waiter(&mut wakeups))? {
+                RenewalStep::Done(ttls) => return Ok(ttls),
+                RenewalStep::Confirm(leases) => {
+                    self.barrier(|waiter| Input::ReadLeases {
+                        leases,
+                        witness,
+                        waiter,
+                    })
+                    .await?;
+                }
+                RenewalStep::Wait(proposal) => {
+                    if let Some(proposal) = proposal {
+                        self.threads.mailboxes.request(proposal);
+                    }
+                    self.wait_for_lessor(wakeups).await?;
+                }
+            }
+        }
+        Err(ApiError::Stopped)
+    }
+
+    async fn wait_for_lessor(&self, wakeups: Vec<Answered>) -> Result<(), ApiError> {
+        for wakeup in wakeups {
+            // A waiter that was registered after the lessor had stopped is never completed.
+            if self.threads.mailboxes.is_stopping() {
                 return Err(ApiError::Stopped);
             }
-            let mut kept = None;
-            let remaining = self.lessor().remaining(id, self.now_ms(), || {
-                let (waiter, receiver) = TaskWaiter::new();
-                kept = Some(receiver);
-                waiter
-            });
-            match remaining {
+            wakeup.result().await?;
+        }
+        Ok(())
+    }
+
+    /// The remaining TTL of a lease as this member knows it, waiting until it leads.
+    ///
+    /// # Errors
+    /// `LeaseNotFound`; or if the request times out, or leadership changes meanwhile.
+    pub(crate) async fn time_to_live_here(
+        &self,
+        id: LeaseId,
+        keys: bool,
+    ) -> Result<pb::LeaseTimeToLiveResponse, ApiError> {
+        let term = self.progress().term();
+        let (ttl, granted_ttl) = self.remaining(id).await?;
+        let keys = match keys {
+            true => self.lease_keys(id).await?,
+            false => Some(Vec::new()),
+        };
+        if self.progress().term() != term {
+            return Err(ApiError::LeaderChanged);
+        }
+        Ok(pb::LeaseTimeToLiveResponse {
+            header: Some(self.header()),
+            id: id.get(),
+            ttl,
+            granted_ttl,
+            // No keys: the lease was revoked meanwhile.
+            keys: keys.ok_or(ApiError::LeaseNotFound)?,
+        })
+    }
+
+    /// The remaining and the granted TTL in seconds.
+    async fn remaining(&self, id: LeaseId) -> Result<(i64, i64), ApiError> {
+        loop {
+            self.read_barrier().await?;
+            if self.threads.mailboxes.is_stopping() {
+                return Err(ApiError::Stopped);
+            }
+            let mut wakeups = Vec::new();
+            match self
+                .lessor
+                .remaining(id, self.now_ms(), || new_waiter(&mut wakeups))
+            {
                 Remaining::Found {
                     remaining_s,
                     granted_s,
-                } => return Ok(Some((remaining_s, granted_s))),
-                Remaining::NotFound => return Ok(None),
+                } => return Ok((remaining_s, granted_s)),
+                Remaining::NotFound => return Err(ApiError::LeaseNotFound),
                 Remaining::Refused(error) => return Err(error),
-                Remaining::Waits => self.wait_for_lessor(kept).await?,
+                Remaining::Waits => self.wait_for_lessor(wakeups).await?,
             }
         }
     }
@@ -316,24 +225,6 @@ impl Node {
             Outcome::LeaseKeys(keys) => Ok(keys),
             other => unreachable!("unexpected outcome of a question for keys: {other:?}"),
         }
-    }
-
-    /// All leases that this member knows, by deadline.
-    ///
-    /// # Errors
-    /// If the user may not read all keys of all leases.
-    pub async fn lease_leases(&self, who: &AuthInfo) -> Result<LeaseLeasesResponse, ApiError> {
-        self.check_lease_rights(None, who, Access::Read).await?;
-        let node = self.clone();
-        let sort = move || node.lessor().by_deadline();
-        let leases = self.cold_reads().run(sort).await?;
-        Ok(LeaseLeasesResponse {
-            header: Some(self.header()),
-            leases: leases
-                .into_iter()
-                .map(|id| LeaseStatus { id: id.get() })
-                .collect(),
-        })
     }
 
     /// Checks the rights for all keys of the given leases, or of all leases, if authentication is
@@ -361,13 +252,15 @@ impl Node {
     ) -> Result<bool, ApiError> {
         let auth = &self.views().load().cluster.auth;
         let who = who.requester(auth)?;
-        let may_renew = |leases| self.lessor().renewers().permit(leases, who, auth);
+        let may_renew = |leases| self.lessor.renewers().permit(leases, who, auth);
         Ok(auth.check_root(who).is_ok()
             || (access == Access::Write && leases.is_some_and(may_renew)))
     }
+}
 
-    /// The metrics of leases.
-    pub fn lease_counts(&self) -> &LeaseCounts {
-        self.lessor().counts()
-    }
+/// A waiter, whose other end is added to `wakeups`.
+fn new_waiter(wakeups: &mut Vec<Answered>) -> TaskWaiter {
+    let (waiter, answered) = TaskWaiter::new();
+    wakeups.push(answered);
+    waiter
 }

@@ -1,18 +1,21 @@
 //! The Maintenance service on this member.
 
-use crate::LocalMember;
-use crate::{Node, SnapshotStream};
+use crate::Node;
+use crate::snapshot::SnapshotStream;
+use crate::write::unpack;
 use futures_util::TryFutureExt as _;
+use std::sync::Arc;
+use std::time::Instant;
 use tenet_api::policy::Rights;
 use tenet_api::{Answer, Call, MaintenanceService, Messages, Status};
 use tenet_base::MemberId;
 use tenet_base::limits::SNAPSHOT_TURN_BYTES;
-use tenet_member::AuthInfo;
+use tenet_member::{ApplyInput, AuthInfo, Write};
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
 use tenet_proto::{ApiError, Code};
 
-impl MaintenanceService for LocalMember {
+impl MaintenanceService for Node {
     /// Every user may list alarms; the root role is needed to change them.
     async fn alarm(
         &self,
@@ -22,29 +25,36 @@ impl MaintenanceService for LocalMember {
         if request.action() != AlarmAction::Get {
             self.check_rights(call, Rights::Root).await?;
         }
-        Ok(self.node.alarm(request).await?)
+        Ok(unpack!(
+            Alarm,
+            self.write_as_member(Write::Alarm(request)).await?
+        ))
     }
 
     async fn status(&self, _: &Call, _: pb::StatusRequest) -> Result<pb::StatusResponse, Status> {
-        Ok(self.node.status())
+        Ok(self.own_status())
     }
 
-    /// As in etcd, the response has no header.
+    /// Waits until background work is done. Space of compacted revisions is freed continuously, so
+    /// there is nothing else to defragment. As in etcd, the response has no header.
     async fn defragment(
         &self,
         _: &Call,
         _: pb::DefragmentRequest,
     ) -> Result<pb::DefragmentResponse, Status> {
-        self.node.defragment().await?;
+        let metrics = &self.threads.metrics;
+        let (_running, begin) = (Arc::clone(&metrics.defragmenting), Instant::now());
+        self.ask_applier(ApplyInput::Settle).await?;
+        metrics.defragment.record(begin.elapsed());
         Ok(pb::DefragmentResponse { header: None })
     }
 
     fn hash(&self, _: &Call, _: pb::HashRequest) -> impl Answer<pb::HashResponse> {
-        self.node.hash().map_err(Status::from)
+        self.hash_state().map_err(Status::from)
     }
 
     fn hash_kv(&self, _: &Call, request: pb::HashKvRequest) -> impl Answer<pb::HashKvResponse> {
-        self.node.hash_kv(request).map_err(Status::from)
+        self.hash_keys(request).map_err(Status::from)
     }
 
     async fn snapshot(
@@ -54,8 +64,8 @@ impl MaintenanceService for LocalMember {
     ) -> Result<impl Messages<pb::SnapshotResponse> + 'static, Status> {
         Ok(Snapshot {
             who: self.login_of(call),
-            pieces: Some(self.node.snapshot().await?),
-            node: self.node.clone(),
+            pieces: Some(self.start_snapshot().await?),
+            node: self.clone(),
         })
     }
 
@@ -65,11 +75,11 @@ impl MaintenanceService for LocalMember {
         _: &Call,
         request: pb::MoveLeaderRequest,
     ) -> Result<pb::MoveLeaderResponse, Status> {
-        if !self.node.is_leader() {
+        if !self.is_leader() {
             return Err(ApiError::NotLeader.into());
         }
         let to = MemberId(request.target_id);
-        self.node.transfer_leadership(Some(to)).await?;
+        self.transfer_leadership(Some(to)).await?;
         Ok(pb::MoveLeaderResponse::default())
     }
 
@@ -78,7 +88,7 @@ impl MaintenanceService for LocalMember {
         _: &Call,
         request: pb::DowngradeRequest,
     ) -> impl Answer<pb::DowngradeResponse> {
-        self.node.downgrade(request).map_err(Status::from)
+        self.run_downgrade(request).map_err(Status::from)
     }
 }
 

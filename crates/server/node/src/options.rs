@@ -1,6 +1,8 @@
 //! The options of a member, from its flags.
 
+use crate::auth::{AuthOptions, Authenticator};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::limits;
 use tenet_member::{Founder, Identity, Retention};
@@ -50,6 +52,8 @@ pub struct Options {
     /// Store checkpoints of the remaining TTLs of leases, so that they survive restarts
     /// (`--feature-gates LeaseCheckpoint`).
     pub lease_checkpoints: bool,
+    /// How clients prove who they are.
+    pub authenticator: Arc<Authenticator>,
     /// Time to live of a simple token that is not used, in milliseconds (`--auth-token-ttl`).
     pub auth_token_ttl_ms: u64,
     /// Largest request (`--max-request-bytes`).
@@ -75,6 +79,7 @@ impl Options {
     /// The defaults of the flags, for the only member of a new cluster.
     #[must_use]
     pub fn alone(data_dir: PathBuf) -> Options {
+        let authenticator = Authenticator::new(&AuthOptions::default());
         Options {
             name: "default".to_owned(),
             data_dir,
@@ -98,6 +103,7 @@ impl Options {
             pre_vote: true,
             quota_bytes: 0,
             lease_checkpoints: true,
+            authenticator: Arc::new(authenticator.expect("the defaults are valid")),
             auth_token_ttl_ms: 300_000,
             request_bytes_max: limits::REQUEST_BYTES_MAX,
             txn_ops_max: limits::TXN_OPS_MAX,

@@ -1,28 +1,33 @@
 //! The Overview service: the whole cluster, for a caller that reaches only this member.
 
-use crate::LocalMember;
+use crate::Node;
 use crate::peers::own_report;
 use futures_util::future::join_all;
 use std::time::{Duration, SystemTime};
-use tenet_api::{Call, OverviewService, Status};
+use tenet_api::{Backend as _, Call, OverviewService, Status};
 use tenet_base::MemberId;
 use tenet_doctor::{Cluster, Page, Seen, findings};
 use tenet_proto::etcdserverpb::{Member, MoveLeaderRequest, MoveLeaderResponse};
 use tenet_proto::tenetpb as pb;
 
-impl OverviewService for LocalMember {
+impl OverviewService for Node {
     async fn members(
         &self,
         _: &Call,
         _: pb::MembersRequest,
     ) -> Result<pb::MembersResponse, Status> {
-        let mut members: Vec<Member> = self.node.known_members().iter().map(Into::into).collect();
+        let mut members: Vec<Member> = self
+            .frontend
+            .known_members()
+            .iter()
+            .map(Into::into)
+            .collect();
         members.sort_by(|a, b| a.name.cmp(&b.name));
-        let answers = join_all(members.into_iter().map(|member| self.ask(member))).await;
+        let answers = join_all(members.into_iter().map(|member| self.report_of(member))).await;
         let (seen, round_trips): (Vec<Seen>, Vec<Duration>) = answers.into_iter().unzip();
         let cluster = Cluster {
             seen,
-            alarms: self.node.alarms(),
+            alarms: self.alarms(),
             program: "etcdctl",
         };
         let findings = findings(&cluster).into_iter().map(|finding| pb::Finding {
@@ -32,7 +37,7 @@ impl OverviewService for LocalMember {
         });
         let members = cluster.seen.iter().zip(round_trips);
         Ok(pb::MembersResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
             members: members
                 .map(|(seen, round_trip)| report(&cluster, seen, round_trip))
                 .collect(),
@@ -47,9 +52,9 @@ impl OverviewService for LocalMember {
         _: &Call,
         request: MoveLeaderRequest,
     ) -> Result<MoveLeaderResponse, Status> {
-        self.node.move_leader(MemberId(request.target_id)).await?;
+        self.request_leadership(MemberId(request.target_id)).await?;
         Ok(MoveLeaderResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
         })
     }
 
@@ -58,7 +63,7 @@ impl OverviewService for LocalMember {
         call: &Call,
         _: pb::CallerRequest,
     ) -> Result<pb::CallerResponse, Status> {
-        Ok(self.node.describe_caller(&self.user_of(call))?)
+        Ok(self.describe_caller(&self.user_of(call))?)
     }
 
     async fn logout(
@@ -69,26 +74,22 @@ impl OverviewService for LocalMember {
         // Only a valid token reaches the log, so that a caller without one cannot fill it.
         let valid = call
             .token()
-            .filter(|token| self.node.find_token(token.text()).is_some());
+            .filter(|token| self.tokens.find(token.text()).is_some());
         if let Some(token) = valid {
-            self.node
-                .log_out(&String::from_utf8_lossy(token.text()))
-                .await?;
+            self.log_out(&String::from_utf8_lossy(token.text())).await?;
         }
         Ok(pb::LogoutResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
         })
     }
 }
 
-impl LocalMember {
+impl Node {
     /// What a member says about itself, and the time of a round trip to it.
-    async fn ask(&self, member: Member) -> (Seen, Duration) {
+    async fn report_of(&self, member: Member) -> (Seen, Duration) {
         let id = MemberId(member.id);
-        let answer = match self.peers.as_deref() {
-            peers if id == self.node.identity().member => {
-                Ok((own_report(&self.node, peers), Duration::ZERO))
-            }
+        let answer = match self.peers.get() {
+            _ if id == self.identity().member => Ok((own_report(self), Duration::ZERO)),
             Some(peers) => peers.report_of(id).await,
             None => Err("this member is not connected to its peers".to_owned()),
         };

@@ -25,16 +25,16 @@ impl Node {
 }
 
 fn run(node: &Node) {
-    let (begin, metrics) = (Instant::now(), &node.metrics().disk);
-    let disk = RealDisk::new(node.roots().clone(), Arc::clone(metrics), false);
-    let bytes_max = tenet_disk::cached_bytes_max(node.preload_bytes());
+    let (begin, metrics) = (Instant::now(), &node.threads.metrics.disk);
+    let disk = RealDisk::new(node.directory.roots().clone(), Arc::clone(metrics), false);
+    let bytes_max = tenet_disk::cached_bytes_max(node.preload_bytes);
     let mut bytes = 0;
     for loaded in steps(&disk, bytes_max) {
-        if node.mailboxes().is_stopping() {
+        if node.threads.mailboxes.is_stopping() {
             return;
         }
         bytes += loaded;
-        node.pacer().spend(loaded);
+        node.pacer.spend(loaded);
     }
     if bytes > 0 {
         let took = begin.elapsed();

@@ -2,22 +2,20 @@
 //!
 //! The file is generated on a background thread, which waits while the client is slower than it, and
 //! stops when the client disconnects or reads nothing for [`SNAPSHOT_UNREAD_MS`]. At most
-//! [`SNAPSHOTS_MAX`] run at once, since each holds one state and the pages that it is filling.
+//! `SNAPSHOTS_MAX` run at once, since each holds one state and the pages that it is filling.
 
 use crate::node::{ETCD_CLUSTER_VERSION, Node};
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{
-    SNAPSHOT_BLOB_BYTES, SNAPSHOT_STEPS_WAITING_MAX, SNAPSHOT_UNREAD_MS, SNAPSHOTS_MAX,
-};
+use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, SNAPSHOT_STEPS_WAITING_MAX, SNAPSHOT_UNREAD_MS};
 use tenet_member::{ApplyInput, Outcome, SnapshotError, SnapshotFile};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::SnapshotResponse;
 use tenet_runtime::background;
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 
 /// The error of a client that did not read its snapshot.
 const CLIENT_STALLED: &str = "snapshot aborted: the client read nothing of it for too long";
@@ -25,25 +23,10 @@ const CLIENT_STALLED: &str = "snapshot aborted: the client read nothing of it fo
 /// A piece of the file, or why it could not be generated.
 type Piece = Result<Bytes, String>;
 
-/// Limits how many snapshots are sent at once.
-#[derive(Clone, Debug)]
-pub(crate) struct SnapshotPermits(Arc<Semaphore>);
-
-impl SnapshotPermits {
-    pub(crate) fn new() -> Self {
-        SnapshotPermits(Arc::new(Semaphore::new(SNAPSHOTS_MAX)))
-    }
-
-    /// The number of snapshots that are being sent.
-    pub(crate) fn taken(&self) -> usize {
-        SNAPSHOTS_MAX - self.0.available_permits()
-    }
-}
-
 /// The messages of a snapshot, as etcd sends them: the file in blobs, then a message with its
 /// SHA-256 alone.
 #[derive(Debug)]
-pub struct SnapshotStream {
+pub(crate) struct SnapshotStream {
     pieces: mpsc::Receiver<Piece>,
     /// The unsent rest of the last piece.
     piece: Bytes,
@@ -57,8 +40,8 @@ impl Node {
     ///
     /// # Errors
     /// If the member stops meanwhile.
-    pub async fn snapshot(&self) -> Result<SnapshotStream, ApiError> {
-        let permits = Arc::clone(&self.snapshot_permits().0);
+    pub(crate) async fn start_snapshot(&self) -> Result<SnapshotStream, ApiError> {
+        let permits = Arc::clone(&self.snapshots);
         let permit = permits.acquire_owned().await;
         let permit = permit.map_err(|_| ApiError::Stopped)?;
         let export = match self.ask_applier(ApplyInput::Export).await? {
@@ -74,10 +57,10 @@ impl Node {
             match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
-                    let file = paced(file, node.pacer());
+                    let file = paced(file, &node.pacer);
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
-                        node.metrics().snapshots.record(began.elapsed());
-                        *node.metrics().last_snapshot.lock() = Instant::now();
+                        node.threads.metrics.snapshots.record(began.elapsed());
+                        *node.threads.metrics.last_snapshot.lock() = Instant::now();
                     }
                 }
                 Err(error) => {
@@ -135,7 +118,7 @@ impl SnapshotStream {
     ///
     /// # Errors
     /// With a text, if the rest of the file cannot be generated or the client was too slow.
-    pub async fn next(&mut self) -> Option<Result<SnapshotResponse, String>> {
+    pub(crate) async fn next(&mut self) -> Option<Result<SnapshotResponse, String>> {
         if self.ended {
             return None;
         }

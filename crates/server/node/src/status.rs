@@ -1,9 +1,10 @@
 //! The state and the versions that a member reports.
 
 use crate::node::{ETCD_CLUSTER_VERSION, ETCD_VERSION, Node};
+use tenet_api::Backend as _;
 use tenet_base::MemberId;
+use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{AlarmMember, AlarmType, StatusResponse};
-use tenet_proto::{ApiError, Versions};
 use tenet_state::Version;
 
 /// The database size that a member without keys reports. Not zero, since etcdctl divides by it.
@@ -11,8 +12,9 @@ const EMPTY_DB_BYTES: i64 = 4_096;
 
 impl Node {
     /// The state of this member.
-    pub fn status(&self) -> StatusResponse {
-        let frontend = self.frontend();
+    #[must_use]
+    pub fn own_status(&self) -> StatusResponse {
+        let frontend = &self.frontend;
         let progress = frontend.progress();
         let view = frontend.views().load();
         let size = view.size();
@@ -35,24 +37,14 @@ impl Node {
             db_size_in_use: (size.db_in_use_bytes as i64).max(EMPTY_DB_BYTES),
             is_learner: progress.is_learner(),
             storage_version: storage_version(view.cluster.cluster_version),
-            db_size_quota: self.quota_bytes_shown(),
+            db_size_quota: self.quota_bytes_shown,
             downgrade_info: Some(view.cluster.downgrade.clone()),
-        }
-    }
-
-    /// The versions that this member reports.
-    pub fn versions(&self) -> Versions {
-        let cluster = self.views().load().cluster.cluster_version;
-        Versions {
-            server: ETCD_VERSION.to_owned(),
-            cluster: cluster.map(|version| version.to_string()),
-            storage: storage_version(cluster),
         }
     }
 }
 
 /// The storage version, which is the cluster version once that is decided.
-fn storage_version(cluster: Option<Version>) -> String {
+pub(crate) fn storage_version(cluster: Option<Version>) -> String {
     let decided = cluster.filter(|version| *version != Version::LOWEST);
     decided.map_or_else(|| ETCD_CLUSTER_VERSION.to_owned(), |v| v.to_string())
 }

@@ -1,22 +1,38 @@
-//! Writes: checked and encoded on the calling task, then proposed and awaited.
+//! Executes the steps of a write ([`WriteStep`]) on the calling task, proposes it, and awaits its result.
 //!
 //! Thousands wait at once, so their futures are kept small: rare steps are boxed, and a request is
 //! captured by a block, since an `async fn` would store it twice.
 
 use crate::node::Node;
-use crate::reads::{ColdReads, Unread};
 use bytes::Bytes;
 use std::sync::Arc;
+use tenet_api::Call;
+use tenet_base::MemberId;
 use tenet_base::counters::Counter;
-use tenet_member::{AuthInfo, Input, Outcome, Prepared, Proposal, Write};
-use tenet_proto::etcdserverpb::{AlarmRequest, AlarmType, InternalRaftRequest, alarm_request};
+use tenet_member::{
+    AuthInfo, Input, Outcome, Prepared, Proposal, Situation, UnreadValues, Write, WriteRetries,
+    WriteStep,
+};
+use tenet_mvcc::View;
+use tenet_proto::etcdserverpb::InternalRaftRequest;
 use tenet_proto::nested::first_key;
 use tenet_proto::{ApiError, Code};
 use tenet_runtime::Answered;
-use tenet_state::{Response, needs_records};
+use tenet_state::Response;
 
-/// How often a write is proposed again because users or roles have changed meanwhile.
-const REVISION_RETRIES_MAX: usize = 10;
+/// The view that has the values of a long response; `None` if the response is complete.
+pub(crate) type Unread = Option<Arc<View>>;
+
+/// The message in a [`Response`] whose kind follows from the request.
+macro_rules! unpack {
+    ($kind:ident, $response:expr) => {
+        match $response {
+            tenet_state::Response::$kind(response) => response,
+            other => unreachable!("the response belongs to another request: {other:?}"),
+        }
+    };
+}
+pub(crate) use unpack;
 
 /// Counts a proposal as failed when it is dropped: also if the client has stopped waiting.
 struct Pending<'a>(&'a Counter);
@@ -28,63 +44,162 @@ impl Drop for Pending<'_> {
 }
 
 impl Node {
-    /// Runs a write of the member itself, or one for which the rights were checked already.
-    pub(crate) async fn write_as_member(&self, write: Write) -> Result<Response, ApiError> {
-        self.write(write, &AuthInfo::Member).await
-    }
-
-    pub(crate) async fn write(&self, write: Write, who: &AuthInfo) -> Result<Response, ApiError> {
-        self.write_and(write, who, |response, _| response).await
-    }
-
-    /// Runs a write, and returns what `unpack` makes of its response. That of a delete or a
-    /// transaction may be left unread.
-    pub(crate) fn write_and<T>(
+    /// Runs a write. The response of a delete or a transaction may be left unread. `call` is told when
+    /// the write reached its steps.
+    pub(crate) fn write(
         &self,
         write: Write,
         who: &AuthInfo,
-        unpack: impl FnOnce(Response, Unread) -> T,
-    ) -> impl Future<Output = Result<T, ApiError>> {
+        call: Option<&Call>,
+    ) -> impl Future<Output = Result<(Response, Unread), ApiError>> {
         let name = write.name();
         async move {
-            if self.frontend().would_raise_quota_alarm(&write) {
-                Box::pin(self.await_true_size()).await?;
-            }
-            let mut prepared = self.prepare(write, who)?;
-            if let Err(error) = self.frontend().check_rights(&prepared) {
-                Box::pin(self.confirm_rejection(&prepared, error, who)).await?;
-            }
-            if needs_records(&prepared.request) {
-                prepared = Box::pin(self.read_needed(prepared)).await?;
-            }
-            let again = match self.propose(prepared).await {
-                Ok((Outcome::Outdated(data), _)) => Box::pin(self.propose_again(data, who)),
-                outcome => return self.response_of(name, outcome, unpack),
+            let prepared = match WriteStep::first(&self.frontend, write, who) {
+                WriteStep::Propose(prepared) => prepared,
+                step => Box::pin(self.run_steps(step, who)).await?,
             };
-            self.response_of(name, again.await, unpack)
+            let again = match self.propose(prepared, call).await {
+                Ok((Outcome::Outdated(data), _)) => Box::pin(self.propose_again(data, who, call)),
+                outcome => return self.response_of(name, outcome),
+            };
+            self.response_of(name, again.await)
+        }
+    }
+
+    /// Runs a write of the member itself, or one for which the rights were checked already.
+    pub(crate) async fn write_as_member(&self, write: Write) -> Result<Response, ApiError> {
+        Ok(self.write(write, &AuthInfo::Member, None).await?.0)
+    }
+
+    /// Executes the steps of a write that cannot be proposed at once.
+    async fn run_steps(&self, mut step: WriteStep, who: &AuthInfo) -> Result<Prepared, ApiError> {
+        loop {
+            step = match step {
+                WriteStep::Propose(prepared) => return Ok(prepared),
+                WriteStep::ReadValues(prepared) => return self.read_needed(prepared).await,
+                WriteStep::AwaitSize(write) => {
+                    self.read_barrier().await?;
+                    // Under load one compaction may follow the other.
+                    let compacted = self.until(|now| !now.is_compacting());
+                    let _ = tokio::time::timeout(2 * self.election_timeout, compacted).await;
+                    WriteStep::after_size(&self.frontend, *write, who)
+                }
+                WriteStep::AwaitRights(prepared) => {
+                    self.read_barrier().await?;
+                    WriteStep::after_rights(&self.frontend, prepared, who)
+                }
+                WriteStep::RaiseAlarm(alarm) => {
+                    tracing::warn!(
+                        "quota-size-bytes" = self.quota_bytes_shown,
+                        error = ApiError::NoSpace.text(),
+                        "message exceeded backend quota; raising alarm"
+                    );
+                    drop(alarm.map(|alarm| self.send_proposal(alarm)));
+                    return Err(ApiError::NoSpace);
+                }
+                WriteStep::Deny(prepared) => {
+                    let (name, (key, range_end)) = first_written(&prepared.request);
+                    self.denied(who, name, key, range_end);
+                    return Err(ApiError::PermissionDenied);
+                }
+                WriteStep::Reject(error) => return Err(error),
+            };
+        }
+    }
+
+    /// A read that has to wait for the medium waits here, so that the applier does not.
+    async fn read_needed(&self, write: Prepared) -> Result<Prepared, ApiError> {
+        let node = self.clone();
+        let read = move |write: &mut Prepared, mode| node.frontend.read_needed(write, mode);
+        let read = self.cold_reads.read_for(write, read).await;
+        read.map_err(|error| self.failed_read(error))
+    }
+
+    fn send_proposal(&self, prepared: Prepared) -> Answered {
+        self.send(|waiter| Input::Propose(Proposal { prepared, waiter }))
+    }
+
+    /// Proposes at once, not at the first poll.
+    #[inline]
+    fn propose(
+        &self,
+        prepared: Prepared,
+        call: Option<&Call>,
+    ) -> impl Future<Output = Result<(Outcome, Unread), ApiError>> {
+        let pending = Pending(&self.threads.metrics.proposals_failed);
+        let answered = self.send_proposal(prepared);
+        async move {
+            let outcome = self.outcome(answered, call).await;
+            // Other errors are results of an applied entry.
+            if !matches!(&outcome, Err(error) if error.code() == Code::Unavailable) {
+                std::mem::forget(pending);
+            }
+            outcome
+        }
+    }
+
+    async fn outcome(
+        &self,
+        answered: Answered,
+        call: Option<&Call>,
+    ) -> Result<(Outcome, Unread), ApiError> {
+        let read = {
+            let (outcome, values, steps) = answered.of_write().await;
+            if let (Some(call), Some(steps)) = (call, steps) {
+                call.steps.set(steps.proposed, steps.committed);
+            }
+            match (outcome?, values) {
+                (Outcome::Applied(response), Some(values)) => {
+                    Box::pin(self.read_returned(response, values))
+                }
+                (outcome, _) => return Ok((outcome, None)),
+            }
+        };
+        read.await
+    }
+
+    /// Reads the values of a short response. A long one keeps its placeholders, and comes with their view.
+    async fn read_returned(
+        &self,
+        mut response: Response,
+        values: Arc<UnreadValues>,
+    ) -> Result<(Outcome, Unread), ApiError> {
+        if !matches!(response, Response::Put(_)) && response.is_long(values.view()) {
+            return Ok((Outcome::Applied(response), Some(Arc::clone(values.view()))));
+        }
+        let read = move |response: &mut Response, mode| values.read_into(response, mode);
+        match self.cold_reads.read_for(response, read).await {
+            Ok(response) => Ok((Outcome::Applied(response), None)),
+            Err(error) => Err(self.failed_read(error)),
+        }
+    }
+
+    async fn propose_again(
+        &self,
+        mut data: Bytes,
+        who: &AuthInfo,
+        call: Option<&Call>,
+    ) -> Result<(Outcome, Unread), ApiError> {
+        let mut retries = WriteRetries::default();
+        loop {
+            let prepared = retries.again(&self.frontend, data, who)?;
+            match self.propose(prepared, call).await {
+                Ok((Outcome::Outdated(outdated), _)) => data = outdated,
+                outcome => return outcome,
+            }
         }
     }
 
     #[inline]
-    fn prepare(&self, write: Write, who: &AuthInfo) -> Result<Prepared, ApiError> {
-        self.frontend().prepare(write, who).inspect_err(|error| {
-            if *error == ApiError::NoSpace {
-                self.raise_space_alarm();
-            }
-        })
-    }
-
-    #[inline]
-    fn response_of<T>(
+    fn response_of(
         &self,
         name: &str,
         outcome: Result<(Outcome, Unread), ApiError>,
-        unpack: impl FnOnce(Response, Unread) -> T,
-    ) -> Result<T, ApiError> {
+    ) -> Result<(Response, Unread), ApiError> {
         match outcome {
             Ok((Outcome::Applied(mut response), unread)) => {
-                self.frontend().complete(&mut response);
-                Ok(unpack(response, unread))
+                self.frontend.complete(&mut response);
+                Ok((response, unread))
             }
             Ok(other) => unreachable!("unexpected outcome of a write: {other:?}"),
             Err(error) => {
@@ -100,106 +215,29 @@ impl Node {
         }
     }
 
-    /// Waits until the size of the store is that of the present, without compacted revisions. Under
-    /// load one compaction may follow the other, so that part has a time limit.
-    async fn await_true_size(&self) -> Result<(), ApiError> {
-        self.read_barrier().await?;
-        let compacted = self.until(|now| !now.is_compacting());
-        let _ = tokio::time::timeout(2 * self.election_timeout(), compacted).await;
-        Ok(())
-    }
-
-    /// Proposes at once, not at the first poll.
-    #[inline]
-    fn propose(
-        &self,
-        prepared: Prepared,
-    ) -> impl Future<Output = Result<(Outcome, Unread), ApiError>> {
-        let pending = Pending(&self.metrics().proposals_failed);
-        let answered = self.send(|waiter| Input::Propose(Proposal { prepared, waiter }));
-        async move {
-            let outcome = open(answered, self.cold_reads()).await;
-            // Other errors are results of an applied entry.
-            if !matches!(&outcome, Err(error) if error.code() == Code::Unavailable) {
-                std::mem::forget(pending);
-            }
-            outcome
+    /// Replaces a timeout by the error that names its likely cause. Returns other errors unchanged.
+    pub(crate) fn with_cause(&self, error: ApiError) -> ApiError {
+        if error != ApiError::Timeout {
+            return error;
         }
-    }
-
-    /// Proposes a write again whose entry was rejected, without effect, because the users had
-    /// changed since it was proposed.
-    async fn propose_again(
-        &self,
-        data: Bytes,
-        who: &AuthInfo,
-    ) -> Result<(Outcome, Unread), ApiError> {
-        if !who.outlives_revisions() {
-            return Err(ApiError::AuthOldRevision);
-        }
-        for _ in 0..REVISION_RETRIES_MAX {
-            let prepared = self.frontend().prepare_again(data.clone(), who)?;
-            match self.propose(prepared).await {
-                Ok((Outcome::Outdated(_), _)) => {}
-                outcome => return outcome,
-            }
-        }
-        Err(ApiError::AuthOldRevision)
-    }
-
-    /// Checks a rejected write again once this member has every right that was granted before the
-    /// request. A write that is too old only because users have just changed is not rejected: it
-    /// will be proposed again.
-    async fn confirm_rejection(
-        &self,
-        write: &Prepared,
-        error: ApiError,
-        who: &AuthInfo,
-    ) -> Result<(), ApiError> {
-        let checked = if error == ApiError::AuthOldRevision {
-            Err(error)
-        } else {
-            self.read_barrier().await?;
-            self.frontend().check_rights(write)
+        let view = self.views().load();
+        let members: Vec<MemberId> = view
+            .cluster
+            .members
+            .iter()
+            .map(|member| member.id)
+            .collect();
+        let situation = Situation {
+            // No request times out earlier.
+            waited: self.request_timeout(),
+            election_timeout: self.election_timeout,
+            local: self.identity().member,
+            leader: self.progress().leader(),
+            led_for: self.threads.mailboxes.led_for(),
+            members: &members,
+            connected_for: &|id| self.connected_for(id),
         };
-        match checked {
-            Err(ApiError::AuthOldRevision) if who.outlives_revisions() => Ok(()),
-            Err(ApiError::PermissionDenied) => {
-                let (name, (key, range_end)) = first_written(&write.request);
-                self.denied(who, name, key, range_end);
-                checked
-            }
-            _ => checked,
-        }
-    }
-
-    /// Checks that every value that a write depends on can be read. A read that has to wait for the
-    /// medium waits here, so that the applier does not.
-    async fn read_needed(&self, write: Prepared) -> Result<Prepared, ApiError> {
-        let node = self.clone();
-        let read = move |write: &mut Prepared, mode| node.frontend().read_needed(write, mode);
-        self.cold_reads().read_for(write, read).await
-    }
-
-    /// Proposes the NOSPACE alarm for the whole cluster. The result is not awaited.
-    fn raise_space_alarm(&self) {
-        let frontend = self.frontend();
-        if frontend.has_space_alarm() {
-            return;
-        }
-        let alarm = AlarmRequest {
-            action: alarm_request::AlarmAction::Activate.into(),
-            member_id: frontend.identity().member.get(),
-            alarm: AlarmType::Nospace.into(),
-        };
-        tracing::warn!(
-            "quota-size-bytes" = self.quota_bytes_shown(),
-            error = ApiError::NoSpace.text(),
-            "message exceeded backend quota; raising alarm"
-        );
-        if let Ok(prepared) = frontend.prepare(Write::Alarm(alarm), &AuthInfo::Member) {
-            drop(self.send(|waiter| Input::Propose(Proposal { prepared, waiter })));
-        }
+        situation.cause()
     }
 }
 
@@ -213,19 +251,4 @@ fn first_written(request: &InternalRaftRequest) -> (&'static str, (&[u8], &[u8])
         let txn = request.txn.as_deref();
         ("txn", txn.map_or((&[], &[]), first_key))
     }
-}
-
-/// Reads the values of a short response. A long one keeps its placeholders, and comes with their view.
-async fn open(answered: Answered, cold_reads: &ColdReads) -> Result<(Outcome, Unread), ApiError> {
-    let read = match answered.with_unread().await? {
-        (Outcome::Applied(mut response), Some(unread)) => {
-            if !matches!(response, Response::Put(_)) && response.is_long(unread.view()) {
-                return Ok((Outcome::Applied(response), Some(Arc::clone(unread.view()))));
-            }
-            let read = move |response: &mut Response, mode| unread.read_into(response, mode);
-            Box::pin(cold_reads.read_for(response, read))
-        }
-        (outcome, _) => return Ok((outcome, None)),
-    };
-    Ok((Outcome::Applied(read.await?), None))
 }

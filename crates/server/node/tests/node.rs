@@ -1,5 +1,7 @@
-//! A member on a real disk, called through the node API.
+//! A member on a real disk, called through the API's traits.
 
+#[path = "node/client.rs"]
+mod client;
 #[path = "node/long.rs"]
 mod long;
 #[path = "node/returned.rs"]
@@ -9,15 +11,17 @@ mod router;
 #[path = "node/snapshots.rs"]
 mod snapshots;
 
+use client::{Node, start};
 use nix::libc::{O_DIRECT, O_WRONLY};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
-use tenet_member::AuthInfo;
-use tenet_node::{Node, Options, start};
+use tenet_api::Backend as _;
+use tenet_node::Options;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
-    LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest,
+    CompactionRequest, DefragmentRequest, DeleteRangeRequest, HashKvRequest, HashRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    PutRequest, RangeRequest,
 };
 
 fn options(dir: &Path) -> Options {
@@ -40,7 +44,7 @@ fn get(key: &str) -> RangeRequest {
 }
 
 async fn value_of(node: &Node, key: &str) -> Option<String> {
-    let response = node.range(get(key), &AuthInfo::Member).await.unwrap();
+    let response = node.range(get(key)).await.unwrap();
     response
         .kvs
         .first()
@@ -54,28 +58,20 @@ async fn what_was_written_is_there_after_a_restart() {
     node.ready().await;
     assert_eq!(node.header().member_id, 0x8e9e_05c5_2164_694d);
     for n in 0..100 {
-        let response = node
-            .put(put(&format!("k{n}"), "v"), &AuthInfo::Member)
-            .await
-            .unwrap();
+        let response = node.put(put(&format!("k{n}"), "v")).await.unwrap();
         assert_eq!(response.header.unwrap().revision, n + 2);
     }
-    node.delete_range(
-        DeleteRangeRequest {
-            key: "k7".into(),
-            ..DeleteRangeRequest::default()
-        },
-        &AuthInfo::Member,
-    )
+    node.delete_range(DeleteRangeRequest {
+        key: "k7".into(),
+        ..DeleteRangeRequest::default()
+    })
     .await
     .unwrap();
     let hash = node.hash_kv(HashKvRequest { revision: 0 }).await.unwrap();
     let term = node.header().raft_term;
     node.stop().await;
     assert_eq!(
-        node.put(put("late", "v"), &AuthInfo::Member)
-            .await
-            .unwrap_err(),
+        node.put(put("late", "v")).await.unwrap_err(),
         ApiError::Stopped
     );
     drop(node);
@@ -112,7 +108,7 @@ async fn the_log_is_written_directly_where_the_file_system_can() {
     let can = direct.open(dir.join("probe")).is_ok();
     let node = start(&options(&dir)).unwrap();
     node.ready().await;
-    node.put(put("k", "v"), &AuthInfo::Member).await.unwrap();
+    node.put(put("k", "v")).await.unwrap();
     assert_eq!(writes_directly(&dir.join("data/member/wal")), can);
     node.stop().await;
 }
@@ -128,12 +124,9 @@ async fn flushes_let_the_log_go_and_restarts_start_from_them() {
     };
     let node = start(&few).unwrap();
     for n in 0..300 {
-        node.put(
-            put(&format!("k{}", n % 40), &n.to_string()),
-            &AuthInfo::Member,
-        )
-        .await
-        .unwrap();
+        node.put(put(&format!("k{}", n % 40), &n.to_string()))
+            .await
+            .unwrap();
     }
     let compaction = CompactionRequest {
         revision: 250,
@@ -158,10 +151,7 @@ async fn flushes_let_the_log_go_and_restarts_start_from_them() {
         revision: 249,
         ..get("k19")
     };
-    assert_eq!(
-        node.range(old, &AuthInfo::Member).await.unwrap_err(),
-        ApiError::Compacted
-    );
+    assert_eq!(node.range(old).await.unwrap_err(), ApiError::Compacted);
     node.stop().await;
 }
 
@@ -190,13 +180,11 @@ async fn a_damaged_value_is_reported_and_not_returned() {
         ..options(dir.path())
     };
     let node = start(&few).unwrap();
-    node.put(put("early", "a value to be damaged"), &AuthInfo::Member)
+    node.put(put("early", "a value to be damaged"))
         .await
         .unwrap();
     for n in 0..100 {
-        node.put(put("later", &n.to_string()), &AuthInfo::Member)
-            .await
-            .unwrap();
+        node.put(put("later", &n.to_string())).await.unwrap();
     }
     node.stop().await;
     drop(node);
@@ -206,22 +194,14 @@ async fn a_damaged_value_is_reported_and_not_returned() {
     let node = start(&few).unwrap();
     assert_eq!(value_of(&node, "later").await.as_deref(), Some("99"));
     assert_eq!(
-        node.range(get("early"), &AuthInfo::Member)
-            .await
-            .unwrap_err(),
+        node.range(get("early")).await.unwrap_err(),
         ApiError::Corrupt
     );
     let keys_only = RangeRequest {
         keys_only: true,
         ..get("early")
     };
-    assert_eq!(
-        node.range(keys_only, &AuthInfo::Member)
-            .await
-            .unwrap()
-            .count,
-        1
-    );
+    assert_eq!(node.range(keys_only).await.unwrap().count, 1);
     node.stop().await;
 }
 
@@ -235,12 +215,7 @@ async fn concurrent_writers_each_get_a_revision_of_their_own() {
             tokio::spawn(async move {
                 let mut revisions = Vec::new();
                 for n in 0..50 {
-                    let response = node
-                        .put(
-                            put(&format!("w{writer}"), &n.to_string()),
-                            &AuthInfo::Member,
-                        )
-                        .await;
+                    let response = node.put(put(&format!("w{writer}"), &n.to_string())).await;
                     revisions.push(response.unwrap().header.unwrap().revision);
                     // A read that follows an acknowledged write sees it.
                     assert_eq!(
@@ -270,8 +245,8 @@ async fn requests_to_a_stopped_member_fail() {
     let errors = async {
         [
             node.snapshot().await.err(),
-            node.defragment().await.err(),
-            node.hash().await.err(),
+            node.defragment(DefragmentRequest {}).await.err(),
+            node.hash(HashRequest {}).await.err(),
             node.matched().await.err(),
         ]
     };
@@ -304,7 +279,7 @@ async fn the_wal_directory_may_contain_lost_and_found() {
         if value == "b" {
             assert_eq!(value_of(&node, "k").await, Some("a".to_owned()));
         }
-        node.put(put("k", value), &AuthInfo::Member).await.unwrap();
+        node.put(put("k", value)).await.unwrap();
         node.stop().await;
     }
     assert!(wal_dir.join("lost+found/1").exists());
@@ -343,10 +318,7 @@ async fn until<T, F: Future<Output = T>>(
 
 async fn left_s(node: &Node, id: i64) -> i64 {
     let request = LeaseTimeToLiveRequest { id, keys: false };
-    node.lease_time_to_live(request, &AuthInfo::Member)
-        .await
-        .unwrap()
-        .ttl
+    node.lease_time_to_live(request).await.unwrap().ttl
 }
 
 fn put_on(lease: i64, key: &str) -> PutRequest {
@@ -365,16 +337,12 @@ async fn a_lease_ends_in_time_with_its_keys_and_another_is_kept_alive() {
     for id in [1, 2] {
         let granted = node.lease_grant(LeaseGrantRequest { ttl: 1, id }).await;
         assert_eq!(granted.unwrap().ttl, 2, "the shortest time");
-        node.put(put_on(id, &format!("key{id}")), &AuthInfo::Member)
-            .await
-            .unwrap();
+        node.put(put_on(id, &format!("key{id}"))).await.unwrap();
     }
     let again = node.lease_grant(LeaseGrantRequest { ttl: 1, id: 1 }).await;
     assert_eq!(again.unwrap_err(), ApiError::LeaseExist);
     let keep = || async {
-        let renewed = node
-            .lease_keep_alive(LeaseKeepAliveRequest { id: 2 }, &AuthInfo::Member)
-            .await;
+        let renewed = node.lease_keep_alive(LeaseKeepAliveRequest { id: 2 }).await;
         assert_eq!(renewed.unwrap().ttl, 2);
         value_of(&node, "key1").await
     };
@@ -384,36 +352,27 @@ async fn a_lease_ends_in_time_with_its_keys_and_another_is_kept_alive() {
         "early"
     );
     assert_eq!(value_of(&node, "key2").await.as_deref(), Some("v"));
-    let gone = node
-        .lease_keep_alive(LeaseKeepAliveRequest { id: 1 }, &AuthInfo::Member)
-        .await;
+    let gone = node.lease_keep_alive(LeaseKeepAliveRequest { id: 1 }).await;
     assert_eq!(gone.unwrap().ttl, 0);
     assert_eq!(left_s(&node, 1).await, -1);
-    assert_eq!(node.lease_counts().expired.get(), 1);
+    assert!(node.shows_metric("etcd_debugging_server_lease_expired_total 1"));
 
     let request = LeaseTimeToLiveRequest { id: 2, keys: true };
-    let asked = node
-        .lease_time_to_live(request, &AuthInfo::Member)
-        .await
-        .unwrap();
+    let asked = node.lease_time_to_live(request).await.unwrap();
     assert_eq!(
         (asked.granted_ttl, &asked.keys[..]),
         (2, &["key2".into()][..])
     );
     let revoked = node
-        .lease_revoke(LeaseRevokeRequest { id: 2 }, &AuthInfo::Member)
+        .lease_revoke(LeaseRevokeRequest { id: 2 })
         .await
         .unwrap();
     assert_eq!(revoked.header.unwrap().revision, 5);
     assert_eq!(value_of(&node, "key2").await, None);
-    let again = node
-        .lease_revoke(LeaseRevokeRequest { id: 2 }, &AuthInfo::Member)
-        .await;
+    let again = node.lease_revoke(LeaseRevokeRequest { id: 2 }).await;
     assert_eq!(again.unwrap_err(), ApiError::LeaseNotFound);
     node.stop().await;
-    let stopped = node
-        .lease_keep_alive(LeaseKeepAliveRequest { id: 2 }, &AuthInfo::Member)
-        .await;
+    let stopped = node.lease_keep_alive(LeaseKeepAliveRequest { id: 2 }).await;
     assert_eq!(stopped.unwrap_err(), ApiError::Stopped);
 }
 
@@ -425,19 +384,24 @@ async fn what_is_left_of_a_lease_survives_a_restart_and_a_renewal_brings_all_of_
     node.lease_grant(LeaseGrantRequest { ttl: 8, id: 1 })
         .await
         .unwrap();
-    node.put(put_on(1, "key"), &AuthInfo::Member).await.unwrap();
+    node.put(put_on(1, "key")).await.unwrap();
     until(|| left_s(&node, 1), |left| *left <= 2).await;
     node.stop().await;
     drop(node);
 
+    // A slow machine uses up some of the TTL before it is asked.
+    let begin = std::time::Instant::now();
     let node = start(&options(dir.path())).unwrap();
     node.ready().await;
     // The checkpoint of half the TTL, and an election timeout.
     let left = until(|| left_s(&node, 1), |left| *left >= 0).await;
-    assert!((2..=5).contains(&left), "{left} of 8 seconds are left");
-    let renewed = node
-        .lease_keep_alive(LeaseKeepAliveRequest { id: 1 }, &AuthInfo::Member)
-        .await;
+    let passed = begin.elapsed().as_secs() as i64;
+    assert!(
+        (2 - passed..=5).contains(&left),
+        "{left} of 8 seconds are left"
+    );
+    let begin = std::time::Instant::now();
+    let renewed = node.lease_keep_alive(LeaseKeepAliveRequest { id: 1 }).await;
     assert_eq!(renewed.unwrap().ttl, 8);
     node.stop().await;
     drop(node);
@@ -445,7 +409,11 @@ async fn what_is_left_of_a_lease_survives_a_restart_and_a_renewal_brings_all_of_
     let node = start(&options(dir.path())).unwrap();
     node.ready().await;
     let left = until(|| left_s(&node, 1), |left| *left >= 0).await;
-    assert!(left >= 7, "{left} of 8 seconds are left after a renewal");
+    let passed = begin.elapsed().as_secs() as i64;
+    assert!(
+        left + passed >= 7,
+        "{left} of 8 seconds are left after a renewal"
+    );
     assert_eq!(value_of(&node, "key").await.as_deref(), Some("v"));
     node.stop().await;
 }

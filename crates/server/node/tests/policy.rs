@@ -3,13 +3,11 @@
 use futures_util::future::join_all;
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 use tenet_api::policy::Leader;
 use tenet_api::{Call, Front, Method, Options, Origin, Status, Unary, VisitUnary, visit_unary};
 use tenet_member::Founder;
 use tenet_node::Node;
-use tenet_node::{AuthOptions, Authenticator, LocalMember};
 use tenet_proto::Code;
 use tokio::time::timeout;
 
@@ -31,7 +29,7 @@ fn start(dir: &Path, founders: u16) -> Node {
 }
 
 /// Calls a method with an empty request.
-struct Ask<'a>(&'a Front<LocalMember>);
+struct Ask<'a>(&'a Front<Node>);
 
 type Asked<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
 
@@ -56,11 +54,7 @@ async fn ask_all(node: &Node, patience: Duration) -> Vec<(Method, Option<Result<
         audit: None,
         tracer: None,
     };
-    let authenticator = Authenticator::new(&AuthOptions::default()).expect("valid options");
-    let front = Front::new(
-        LocalMember::new(node.clone(), Arc::new(authenticator)),
-        options,
-    );
+    let front = Front::new(node.clone(), options);
     let asked = Method::all().filter_map(|(method, _)| {
         let answer = visit_unary(method, Ask(&front))?;
         Some(async move { (method, timeout(patience, answer).await.ok()) })
@@ -84,7 +78,7 @@ async fn all_methods_are_implemented() {
 async fn only_methods_that_need_no_leader_succeed_without_one() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let node = start(dir.path(), 3);
-    assert!(node.leader().is_none());
+    assert!(node.progress().leader().is_none());
     let answers = ask_all(&node, Duration::from_secs(3)).await;
     for (method, answer) in answers {
         match method.policy().leader {

@@ -3,19 +3,21 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
+use std::collections::VecDeque;
 use std::fmt::Debug;
+use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Waker;
+use std::task::Poll;
 use std::time::Duration;
 use tenet_api::{
     AuthEnable, AuthRoleAdd, AuthRoleDelete, AuthRoleGrantPermission, AuthUserAdd,
     AuthUserGrantRole, Backend, BrowseChanges, BrowseChildren, BrowseHistory, BrowseOutline,
     BrowseSearch, Call, Caller, Credentials, ElectionCampaign, ElectionLeader, ElectionObserve,
     Front, InsightSlow, KvDeleteRange, KvPut, KvRange, KvTxn, LeaseGrant, LeaseLeases, LeaseRevoke,
-    LeaseTimeToLive, LockLock, LongRange, Messages, Method, Options, Origin, OverviewCaller,
-    OverviewMoveLeader, Pulled, RangeAnswer, RangeChunks, ServerStream, Unary, WatchStream,
+    LeaseTimeToLive, LockLock, LongResponse, Messages, Method, Opened, Options, Origin,
+    OverviewCaller, OverviewMoveLeader, ServerStream, Unary, WatchStream,
 };
-use tenet_node::{AuthOptions, Authenticator, LocalMember};
+use tenet_node::{AuthOptions, Authenticator, Node};
 use tenet_proto::authpb::permission::Type;
 use tenet_proto::authpb::{Permission, UserAddOptions};
 use tenet_proto::etcdserverpb as pb;
@@ -76,8 +78,8 @@ const ALL: [Asked; 16] = [
 
 /// A member with authentication enabled, and the user `ann` with the role `role`.
 struct Server {
-    front: Front<LocalMember>,
-    node: tenet_node::Node,
+    front: Front<Node>,
+    node: Node,
 }
 
 /// Everything that a client has received, in the encoding of the wire or as the text of an error.
@@ -101,18 +103,17 @@ impl Seen {
 
 impl Server {
     async fn start(dir: &std::path::Path) -> Server {
+        let auth = AuthOptions {
+            by_certificate: true,
+            ..AuthOptions::default()
+        };
         let options = tenet_node::Options {
             unsafe_no_fsync: true,
+            authenticator: Arc::new(Authenticator::new(&auth).expect("valid options")),
             ..tenet_node::Options::alone(dir.join("data"))
         };
         let node = tenet_node::start(&options).expect("a new member starts");
         node.ready().await;
-        let options = AuthOptions {
-            by_certificate: true,
-            ..AuthOptions::default()
-        };
-        let authenticator = Authenticator::new(&options).expect("valid options");
-        let member = LocalMember::new(node.clone(), Arc::new(authenticator));
         let options = Options {
             slow_request: Duration::from_secs(60),
             extensive_metrics: false,
@@ -120,7 +121,7 @@ impl Server {
             tracer: None,
         };
         let server = Server {
-            front: Front::new(member, options),
+            front: Front::new(node.clone(), options),
             node,
         };
         for name in ["root", "ann"] {
@@ -326,9 +327,9 @@ impl Server {
 
     async fn range_in_pieces(&self, request: pb::RangeRequest, seen: &mut Seen) {
         let call = Server::call_of_ann(Method::KvRange);
-        match self.front.open_range(&call, request).await {
-            Ok(RangeAnswer::Whole(response)) => seen.message(&response),
-            Ok(RangeAnswer::Long(range)) => read_all(range, seen).await,
+        match self.front.range(&call, request).await {
+            Ok(Opened::Whole(response)) => seen.message(&response),
+            Ok(Opened::Long(range)) => read_all(*range, seen).await,
             Err(error) => seen.error(&error),
         }
     }
@@ -362,29 +363,28 @@ impl Server {
         watches.request(pb::WatchRequest {
             request_union: Some(RequestUnion::CreateRequest(create)),
         });
-        let mut out = Vec::new();
-        loop {
-            match watches.pull(Waker::noop(), usize::MAX, &mut out) {
-                Ok(Pulled::Part | Pulled::Long) => {}
-                Ok(Pulled::All) => break,
-                Ok(Pulled::Cold) => match watches.pull_waiting(usize::MAX).await {
-                    Ok((later, more)) => {
-                        watches = later;
-                        out.extend(more);
-                    }
-                    Err(error) => return seen.error(&error),
-                },
-                Err(error) => return seen.error(&error),
+        let mut out = VecDeque::new();
+        let pulled = poll_fn(|cx| {
+            loop {
+                match watches.pull(cx.waker(), usize::MAX, &mut out) {
+                    Ok(true) => {}
+                    // It reads from the disk.
+                    Ok(false) if !watches.takes_requests() => return Poll::Pending,
+                    ended => return Poll::Ready(ended),
+                }
             }
+        });
+        if let Err(error) = pulled.await {
+            return seen.error(&error);
         }
-        seen.0.extend(out.concat());
+        seen.0.extend(out.into_iter().flat_map(Bytes::from));
     }
 }
 
-async fn read_all(mut range: impl LongRange, seen: &mut Seen) {
-    seen.message(range.without_kvs());
+async fn read_all(mut range: LongResponse, seen: &mut Seen) {
+    seen.message(&range.frame);
     loop {
-        match range.next(1 << 16).await {
+        match range.pieces.next(1 << 16).await {
             Ok(bytes) if bytes.is_empty() => return,
             Ok(bytes) => seen.0.extend(bytes),
             Err(error) => return seen.error(&error),

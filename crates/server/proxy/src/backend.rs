@@ -7,8 +7,8 @@ use tenet_api::metrics::Page;
 use tenet_api::policy::{Effect, Rights};
 use tenet_api::{
     AuthRoleList, AuthService, Backend, BrowseService, Call, ClusterMemberList, ClusterService,
-    Fallback, KvService, LeaseService, MaintenanceService, Messages, Method, OverviewService,
-    RangeAnswer, Rpc, ServerStream, Status, Unary,
+    Fallback, KvService, LeaseService, MaintenanceService, Messages, Method, Opened,
+    OverviewService, Rpc, ServerStream, Status, Unary,
 };
 use tenet_base::ids::MemberId;
 use tenet_base::limits;
@@ -139,15 +139,19 @@ impl KvService for Proxy {
         &self,
         call: &Call,
         mut request: pb::RangeRequest,
-    ) -> Result<pb::RangeResponse, Status> {
+    ) -> Result<Opened<pb::RangeResponse>, Status> {
         let client = self.0.callers.client(call)?;
-        let answer = client.range(request.clone()).await.map_err(status)?;
-        if self.is_in_order(answer.header.as_ref()) {
-            return Ok(answer);
+        let mut answer = client.range(request.clone()).await.map_err(status)?;
+        if !self.is_in_order(answer.header.as_ref()) {
+            // Another member has shown a newer revision, and a linearizable read includes that.
+            request.serializable = false;
+            answer = client.range(request).await.map_err(status)?;
         }
-        // Another member has shown a newer revision, and a linearizable read includes that.
-        request.serializable = false;
-        client.range(request).await.map_err(status)
+        let values = answer.kvs.iter().map(|kv| kv.value.len());
+        Ok(match values.sum::<usize>() <= limits::RANGE_WHOLE_BYTES {
+            true => Opened::Whole(answer),
+            false => Opened::Long(Box::new(Received::response(answer))),
+        })
     }
 
     async fn put(&self, call: &Call, request: pb::PutRequest) -> Result<pb::PutResponse, Status> {
@@ -161,18 +165,22 @@ impl KvService for Proxy {
         &self,
         call: &Call,
         request: pb::DeleteRangeRequest,
-    ) -> Result<pb::DeleteRangeResponse, Status> {
+    ) -> Result<Opened<pb::DeleteRangeResponse>, Status> {
         let client = self.0.callers.client(call)?;
         let answer = client.delete_range(request).await.map_err(status)?;
         self.is_in_order(answer.header.as_ref());
-        Ok(answer)
+        Ok(Opened::Whole(answer))
     }
 
-    async fn txn(&self, call: &Call, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
+    async fn txn(
+        &self,
+        call: &Call,
+        request: pb::TxnRequest,
+    ) -> Result<Opened<pb::TxnResponse>, Status> {
         let client = self.0.callers.client(call)?;
         let answer = client.txn(request).await.map_err(status)?;
         self.is_in_order(answer.header.as_ref());
-        Ok(answer)
+        Ok(Opened::Whole(answer))
     }
 }
 
@@ -214,22 +222,8 @@ impl BrowseService for Proxy {}
 impl OverviewService for Proxy {}
 
 impl Backend for Proxy {
-    type LongRange = Received;
     type Chunks = ReceivedChunks;
     type Watches = Watches;
-
-    async fn open_range(
-        &self,
-        call: &Call,
-        request: pb::RangeRequest,
-    ) -> Result<RangeAnswer<Received>, Status> {
-        let answer = self.range(call, request).await?;
-        let values = answer.kvs.iter().map(|kv| kv.value.len());
-        if values.sum::<usize>() <= limits::RANGE_WHOLE_BYTES {
-            return Ok(RangeAnswer::Whole(answer));
-        }
-        Ok(RangeAnswer::Long(Received::new(answer)))
-    }
 
     async fn range_stream(
         &self,

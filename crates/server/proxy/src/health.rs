@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
-use tenet_api::{Backend as _, Call, KvService as _, Method, Origin, PolledWatches};
+use tenet_api::{Backend as _, Call, KvService as _, Method, Origin, WatchStream as _};
 use tenet_base::limits;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
@@ -40,7 +40,7 @@ impl Proxy {
             return Some(failure);
         }
         let call = Call::of_server(Method::WatchWatch, Origin::Health);
-        let mut watches = PolledWatches::new(self.watch(&call));
+        let mut watches = self.watch(&call);
         watches.request(WatchRequest {
             request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
                 key: KEY.into(),
@@ -49,7 +49,7 @@ impl Proxy {
         });
         let mut responses = std::collections::VecDeque::new();
         let created = poll_fn(|cx| {
-            let pulled = watches.pull(cx, limits::STREAM_TURN_BYTES, &mut responses);
+            let pulled = watches.pull(cx.waker(), limits::STREAM_TURN_BYTES, &mut responses);
             if pulled.is_err() || !responses.is_empty() {
                 return Poll::Ready(pulled.is_ok());
             }

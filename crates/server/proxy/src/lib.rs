@@ -19,5 +19,5 @@ mod watch;
 pub use backend::{Proxy, ProxyOptions};
 pub use gateway::{Gateway, Target};
 pub use members::Registration;
-pub use received::{Received, ReceivedChunks};
+pub use received::ReceivedChunks;
 pub use watch::Watches;

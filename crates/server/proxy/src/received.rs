@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 use std::iter::Peekable;
-use tenet_api::{LongRange, NextPiece, Pieces, RangeChunks, Status};
+use tenet_api::{LongResponse, Messages, NextPiece, Pieces, Status};
 use tenet_base::limits::READ_BYTES_MAX;
 use tenet_client::RangeStream;
 use tenet_proto::etcdserverpb::RangeResponse;
@@ -11,24 +11,21 @@ use tenet_proto::mvccpb::KeyValue;
 
 use crate::backend::status;
 
-/// A response that was received as a whole.
+/// The key-values of a response that was received as a whole.
 #[derive(Debug)]
-pub struct Received {
-    without_kvs: RangeResponse,
+pub(crate) struct Received {
     kvs: Peekable<std::vec::IntoIter<KeyValue>>,
     kvs_bytes: u64,
 }
 
 impl Received {
-    pub(crate) fn new(mut response: RangeResponse) -> Received {
-        let kvs = std::mem::take(&mut response.kvs);
-        let alone = of_kvs(kvs);
-        let kvs_bytes = alone.encoded_len() as u64;
-        Received {
-            without_kvs: response,
+    pub(crate) fn response(mut frame: RangeResponse) -> LongResponse {
+        let alone = of_kvs(std::mem::take(&mut frame.kvs));
+        let pieces = Box::new(Received {
+            kvs_bytes: alone.encoded_len() as u64,
             kvs: alone.kvs.into_iter().peekable(),
-            kvs_bytes,
-        }
+        });
+        LongResponse { frame, pieces }
     }
 }
 
@@ -37,12 +34,6 @@ fn of_kvs(kvs: Vec<KeyValue>) -> RangeResponse {
     RangeResponse {
         kvs,
         ..RangeResponse::default()
-    }
-}
-
-impl LongRange for Received {
-    fn without_kvs(&self) -> &RangeResponse {
-        &self.without_kvs
     }
 }
 
@@ -78,12 +69,10 @@ impl Pieces for Received {
 #[derive(Debug)]
 pub struct ReceivedChunks(pub(crate) RangeStream);
 
-impl RangeChunks for ReceivedChunks {
-    type Range = Received;
-
-    async fn next(&mut self) -> Option<Result<Received, Status>> {
+impl Messages<LongResponse> for ReceivedChunks {
+    async fn next(&mut self) -> Option<Result<LongResponse, Status>> {
         let next = self.0.next().await.map_err(status).transpose()?;
-        Some(next.map(Received::new))
+        Some(next.map(Received::response))
     }
 }
 
@@ -103,11 +92,11 @@ mod tests {
             kvs: (0..9).map(kv).collect(),
             ..RangeResponse::default()
         };
-        let mut received = Received::new(whole.clone());
-        let mut bytes = received.without_kvs().encode_to_vec();
+        let mut received = Received::response(whole.clone());
+        let mut bytes = received.frame.encode_to_vec();
         let mut pieces = 0;
         loop {
-            let piece = received.next(250).await.unwrap();
+            let piece = received.pieces.next(250).await.unwrap();
             if piece.is_empty() {
                 break;
             }
@@ -116,7 +105,7 @@ mod tests {
             bytes.extend_from_slice(&piece);
         }
         assert_eq!(pieces, 5);
-        assert_eq!(received.len_bytes() as usize, bytes.len() - 2);
+        assert_eq!(received.pieces.len_bytes() as usize, bytes.len() - 2);
         assert_eq!(RangeResponse::decode(&bytes[..]), Ok(whole));
     }
 }

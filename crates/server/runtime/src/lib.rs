@@ -28,5 +28,5 @@ pub use hand_over::hand_over_long;
 pub use mailboxes::{Mailboxes, Outlet};
 pub use metrics::{Metrics, ReadMetrics};
 pub use start::{Actors, Threads};
-pub use steps::{Steps, with_steps};
+pub use steps::Steps;
 pub use waiter::{Answered, TaskWaiter};

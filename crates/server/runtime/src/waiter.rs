@@ -61,16 +61,13 @@ impl Answered {
     /// Waits for the result, which is [`ApiError::Stopped`] if the member stops before.
     /// It must not be that of a write with key-values in its response.
     pub async fn result(self) -> Result<Outcome, ApiError> {
-        let (result, _, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
-        steps::note(steps);
-        result
+        self.0.await.map_err(|_| ApiError::Stopped)?.0
     }
 
-    /// The same for any write, with the values for the placeholders in its response.
-    pub async fn with_unread(self) -> Result<(Outcome, Unread), ApiError> {
-        let (result, unread, steps) = self.0.await.map_err(|_| ApiError::Stopped)?;
-        steps::note(steps);
-        Ok((result?, unread))
+    /// The same for any write, with the values for the placeholders in its response, and with when it
+    /// reached its steps.
+    pub async fn of_write(self) -> Answer {
+        self.0.await.unwrap_or((Err(ApiError::Stopped), None, None))
     }
 }
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
-use tenet_node::{LocalMember, Peers};
+use tenet_node::{Node, Peers};
 use tenet_peer::PeerServer;
 use tenet_transport::{ListenError, Listener, Role, Serving, SocketOptions};
 use tokio::runtime::Handle;
@@ -127,7 +127,7 @@ fn failure(config: &ServerConfig, error: &ListenError) -> Vec<Entry> {
 }
 
 /// Serves clients. Returns the URLs that serve gRPC.
-pub(crate) fn serve_clients(serving: &Serving<LocalMember>, clients: Vec<Opened>) -> Vec<String> {
+pub(crate) fn serve_clients(serving: &Serving<Node>, clients: Vec<Opened>) -> Vec<String> {
     let mut addresses = Vec::new();
     for Opened { listener, role } in clients {
         let insecurely = "serving client traffic insecurely; this is strongly discouraged!";
@@ -150,7 +150,7 @@ pub(crate) fn serve_clients(serving: &Serving<LocalMember>, clients: Vec<Opened>
 }
 
 /// Serves metrics and health on their own listeners.
-pub(crate) fn serve_metrics(serving: &Serving<LocalMember>, metrics: Vec<Opened>) {
+pub(crate) fn serve_metrics(serving: &Serving<Node>, metrics: Vec<Opened>) {
     for Opened { listener, role } in metrics {
         let entry = Entry::new(Level::Info, "serving metrics");
         log::write(&entry.with("address", shown(&listener)));

@@ -4,6 +4,7 @@
 use crate::config::{Bootstrap, ClusterState, ServerConfig};
 use crate::{discovery, log};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::MemberId;
 use tenet_cli::go::Url;
@@ -11,8 +12,7 @@ use tenet_cli::log::{Entry, Level};
 use tenet_cli::members::{self, Members};
 use tenet_datadir::NewCluster;
 use tenet_member::Founder;
-use tenet_node::PeerTls;
-use tenet_node::{Node, Options};
+use tenet_node::{Authenticator, Node, Options, PeerTls};
 use tenet_peer::Client;
 use tenet_state::bootstrap_member_id;
 
@@ -30,10 +30,14 @@ pub(crate) struct Started {
 ///
 /// # Errors
 /// The log entries of a failed start.
-pub(crate) async fn start(config: &ServerConfig, tls: &PeerTls) -> Result<Started, Vec<Entry>> {
+pub(crate) async fn start(
+    config: &ServerConfig,
+    tls: &PeerTls,
+    authenticator: Authenticator,
+) -> Result<Started, Vec<Entry>> {
     let failed = |error: String| config.start_failure(&error);
     let initialized = is_initialized(config)?;
-    let mut options = options(config);
+    let mut options = options(config, authenticator);
     let (mut founders, mut remotes) = (Vec::new(), Vec::new());
     let patience = Duration::from_secs(1) + config.election_timeout();
     let client = |timeout| Client::new(patience, timeout, Some(tls.client.clone()));
@@ -148,7 +152,7 @@ fn wal_dir(config: &ServerConfig) -> PathBuf {
 }
 
 /// The options of a member that neither founds nor joins a cluster.
-fn options(config: &ServerConfig) -> Options {
+fn options(config: &ServerConfig, authenticator: Authenticator) -> Options {
     Options {
         name: config.name.clone(),
         data_dir: config.data_dir.clone(),
@@ -169,6 +173,7 @@ fn options(config: &ServerConfig) -> Options {
         pre_vote: config.pre_vote,
         quota_bytes: config.quota_backend_bytes,
         lease_checkpoints: config.lease_checkpoint,
+        authenticator: Arc::new(authenticator),
         auth_token_ttl_ms: config.auth.token_ttl.as_millis() as u64,
         request_bytes_max: config.max_request_bytes,
         txn_ops_max: config.max_txn_ops,

@@ -15,9 +15,8 @@ use tenet_api::metrics::Collectors;
 use tenet_api::{Audit, Front, Options, Tracer};
 use tenet_base::limits;
 use tenet_cli::log::{Entry, Level};
-use tenet_node::Node;
 use tenet_node::{
-    AuthOptions, Authenticator, LocalMember, PeerSettings, PeerTls, Peers, compact_when_due,
+    AuthOptions, Authenticator, Node, PeerSettings, PeerTls, Peers, compact_when_due,
 };
 use tenet_tls::ServerTls;
 use tenet_transport::{
@@ -42,7 +41,7 @@ pub(crate) struct Running<'a> {
     config: &'a ServerConfig,
     node: Node,
     peers: Arc<Peers>,
-    serving: Serving<LocalMember>,
+    serving: Serving<Node>,
     /// The listeners for clients, until they are served.
     clients: Option<Vec<Opened>>,
     audit_log: Option<AuditLog>,
@@ -66,10 +65,9 @@ impl<'a> Running<'a> {
         let client_tls =
             security::for_clients(config).map_err(|error| failed(error.to_string()))?;
         let authenticator = Authenticator::new(&auth_options(config)).map_err(failed)?;
-        let authenticator = Arc::new(authenticator);
-        let started = member::start(config, &peer_tls).await?;
+        let started = member::start(config, &peer_tls, authenticator).await?;
         let node = started.node.clone();
-        let settings = peer_settings(config, started, peer_tls, Arc::clone(&authenticator));
+        let settings = peer_settings(config, started, peer_tls);
         let peers = start_peers(config, &node, settings, listeners.peers).map_err(failed)?;
         log_member(config, &node);
         let (audit, audit_log) = open_audit(config).map_err(failed)?.unzip();
@@ -81,11 +79,9 @@ impl<'a> Running<'a> {
             audit,
             tracer: spans.clone().map(|spans| spans as Arc<dyn Tracer>),
         };
-        let backend = LocalMember::new(node.clone(), authenticator).with_peers(Arc::clone(&peers));
-        tokio::spawn(backend.clone().keep_timeline());
-        let front = Front::new(backend, calls);
-        let compactions = compact_when_due(front.clone(), node.due_compactions());
-        tokio::spawn(compactions);
+        tokio::spawn(node.clone().keep_timeline());
+        let front = Front::new(node.clone(), calls);
+        tokio::spawn(compact_when_due(front.clone()));
         let mut options = serve_options(config, &node, connections_max, client_tls);
         metrics::add(config, &peers, &mut options.collectors);
         let serving = Serving::new(front, options);
@@ -229,12 +225,7 @@ fn start_peers(
     Ok(peers)
 }
 
-fn peer_settings(
-    config: &ServerConfig,
-    started: Started,
-    tls: PeerTls,
-    authenticator: Arc<Authenticator>,
-) -> PeerSettings {
+fn peer_settings(config: &ServerConfig, started: Started, tls: PeerTls) -> PeerSettings {
     let ticks = (config.election_timeout_ms / config.heartbeat_ms.max(1)) as u32;
     let alone = started.node.views().load().cluster.members.len() == 1;
     let hurries = config.initial_election_tick_advance && !alone;
@@ -247,7 +238,6 @@ fn peer_settings(
         remotes: started.remotes,
         tls,
         hash_checks: config.hash_checks,
-        authenticator,
         health: metrics::health(config),
     }
 }
@@ -336,6 +326,7 @@ mod tests {
     use super::*;
     use crate::config::{self, Invocation};
     use std::path::Path;
+    use tenet_api::{Call, LeaseService as _, Method, Origin};
     use tenet_proto::etcdserverpb::LeaseGrantRequest;
     use tokio::runtime::{Builder, Runtime};
 
@@ -370,10 +361,10 @@ mod tests {
     async fn start(config: &ServerConfig, peer_runtime: &Runtime) -> Member {
         let listeners = Listeners::open(config, peer_runtime.handle()).unwrap();
         let tls = security::for_peers(config).unwrap();
-        let authenticator = Arc::new(Authenticator::new(&auth_options(config)).unwrap());
-        let started = member::start(config, &tls).await.unwrap();
+        let authenticator = Authenticator::new(&auth_options(config)).unwrap();
+        let started = member::start(config, &tls, authenticator).await.unwrap();
         let node = started.node.clone();
-        let settings = peer_settings(config, started, tls, authenticator);
+        let settings = peer_settings(config, started, tls);
         let peers = start_peers(config, &node, settings, listeners.peers).unwrap();
         node.take_part();
         Member { node, peers }
@@ -392,10 +383,11 @@ mod tests {
             let b = start(&b, &peer_runtime).await;
             let written = timeout(Duration::from_secs(60), async {
                 b.node.ready().await;
+                let call = Call::of_server(Method::LeaseGrant, Origin::Client);
                 // A slow machine may hold an election meanwhile.
                 while b
                     .node
-                    .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
+                    .lease_grant(&call, LeaseGrantRequest { ttl: 60, id: 0 })
                     .await
                     .is_err()
                 {

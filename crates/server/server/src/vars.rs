@@ -18,7 +18,7 @@ pub(crate) fn answer(method: &Method, node: &Node) -> Response<Full<Bytes>> {
         return not_allowed("GET");
     }
     let args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
-    let (status, id) = (node.status(), node.identity().member);
+    let (status, id) = (node.own_status(), node.identity().member);
     let state = match status.leader {
         leader if leader == id.0 => "StateLeader",
         _ => "StateFollower",

@@ -4,9 +4,13 @@
 //! inbox, or one operation of the disk. So actors and disk interleave in every way that the threads
 //! of a server could. All results are kept for the checks.
 
+mod calls;
+
 use crate::disk::{SECTOR_BYTES, SimDisk};
 pub use crate::sent_state::SentState;
 use bytes::Bytes;
+pub use calls::pull_whole;
+use calls::{Resumed, Writing};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::Wake;
@@ -16,10 +20,9 @@ use tenet_base::disk::{
 use tenet_base::memory_drafts::MemoryDrafts;
 use tenet_base::{LeaseId, MemberId, Revision, Rng, Term};
 use tenet_member::{
-    Applier, ApplyInput, ApplyOutputs, AuthInfo, BootError, Booted, Budget, Change, CompletedJob,
-    Consensus, Frontend, Input, Keeper, KeeperInput, KeeperOutputs, Lessor, LogInput, LogOutputs,
-    LogWriter, Notice, Options, Outcome, Outputs, Proposal, Receiver, Remaining, Renewal,
-    TakeInError, Waiter, WatchHub, Witness, Write, boot,
+    Applier, ApplyInput, ApplyOutputs, BootError, Booted, Budget, Change, CompletedJob, Consensus,
+    Frontend, Input, Keeper, KeeperInput, KeeperOutputs, Lessor, LogInput, LogOutputs, LogWriter,
+    Notice, Options, Outcome, Outputs, Receiver, Remaining, TakeInError, Waiter, WatchHub, boot,
 };
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfChange, Message, Snapshot, SnapshotMetadata};
@@ -47,6 +50,20 @@ pub struct Client {
     request: u64,
     answers: ClientResults,
     sends: Option<(Message, Exports)>,
+    /// For a write: how it goes on, unless this is its result.
+    write: Option<(Writing, Resumed)>,
+}
+
+impl Client {
+    /// A waiter whose result is dropped.
+    fn nobody() -> Client {
+        Client {
+            request: 0,
+            answers: ClientResults::default(),
+            sends: None,
+            write: None,
+        }
+    }
 }
 
 impl Waiter for Client {
@@ -58,11 +75,14 @@ impl Waiter for Client {
             }
             return;
         }
-        let result = result.and_then(|outcome| match outcome {
-            Outcome::Applied(response) => Ok(Some(response)),
-            Outcome::Outdated(_) => Err(ApiError::AuthOldRevision),
-            _ => Ok(None),
-        });
+        let result = match (result, self.write) {
+            (Ok(Outcome::Applied(response)), _) => Ok(Some(response)),
+            (Ok(outcome), Some((writing, resumed))) => {
+                let mut resumed = resumed.lock().expect("no holder panics");
+                return resumed.push((self.request, writing, outcome));
+            }
+            (result, _) => result.map(|_| None),
+        };
         let answer = ClientResult {
             request: self.request,
             result,
@@ -165,6 +185,7 @@ pub struct SimMember {
     /// Time since the start of this member, for leases.
     now_ms: u64,
     answers: ClientResults,
+    resumed: Resumed,
     /// Why the member has exited, if it has.
     ended: Option<String>,
     stuck: Option<String>,
@@ -251,42 +272,25 @@ impl SimMember {
             tick_ms: options.tick_ms,
             now_ms: 0,
             answers,
+            resumed: Resumed::default(),
             ended: None,
             stuck: None,
             is_newcomer,
         }
     }
 
-    /// Sends a write as request number `request`.
-    ///
-    /// # Errors
-    /// If it is rejected before it is proposed.
-    pub fn write(&mut self, request: u64, write: Write) -> Result<(), ApiError> {
-        let prepared = self.frontend.prepare(write, &AuthInfo::Member)?;
-        let waiter = self.client(request);
-        self.to_consensus
-            .push(Input::Propose(Proposal { prepared, waiter }));
-        Ok(())
-    }
-
     /// Requests a linearizable read as request number `request`. Once that completes, the read may
     /// run on the newest published view.
     pub fn ask_read(&mut self, request: u64) {
-        let waiter = self.client(request);
+        self.read_barrier(self.client(request));
+    }
+
+    fn read_barrier(&mut self, waiter: Client) {
         if self.frontend.progress().reads_alone() {
             waiter.complete(Ok(Outcome::ReadReady));
         } else {
             self.to_consensus.push(Input::Read(waiter));
         }
-    }
-
-    /// The same before the renewal of a lease.
-    pub(crate) fn read_lease(&mut self, request: u64, id: LeaseId, witness: Option<Witness>) {
-        self.to_consensus.push(Input::ReadLeases {
-            leases: vec![id],
-            witness,
-            waiter: self.client(request),
-        });
     }
 
     /// Proposes a configuration change as request number `request`.
@@ -313,6 +317,7 @@ impl SimMember {
             request,
             answers: Arc::clone(&self.answers),
             sends: None,
+            write: None,
         }
     }
 
@@ -420,31 +425,9 @@ impl SimMember {
         }
     }
 
-    /// Renews a lease as a client would. If it has to wait, the result says when to retry.
-    pub fn renew(&mut self, request: u64, id: LeaseId) -> Renewal {
-        self.renew_at(request, id, self.now_ms, false)
-    }
-
-    /// Like [`SimMember::renew`], at a time that may be later than the last tick. `confirmed` says
-    /// that a read of the lease was completed.
-    pub fn renew_at(&mut self, request: u64, id: LeaseId, now_ms: u64, confirmed: bool) -> Renewal {
-        let client = self.client(request);
-        let waiter = || client;
-        let renewal = self.lessor.renew(id, now_ms, confirmed, waiter);
-        if renewal == (Renewal::Waits { urgent: true }) {
-            self.to_consensus.extend(self.lessor.batch());
-        }
-        renewal
-    }
-
     /// The remaining TTL of a lease in seconds.
     pub fn remaining_s(&self, id: LeaseId) -> Option<i64> {
-        let waiter = || Client {
-            request: 0,
-            answers: ClientResults::default(),
-            sends: None,
-        };
-        match self.lessor.remaining(id, self.now_ms, waiter) {
+        match self.lessor.remaining(id, self.now_ms, Client::nobody) {
             Remaining::Found { remaining_s, .. } => Some(remaining_s),
             _ => None,
         }
@@ -586,9 +569,8 @@ impl SimMember {
         self.outbox.extend(out.messages);
         for message in out.snapshots {
             let sender = Client {
-                request: 0,
-                answers: Arc::clone(&self.answers),
                 sends: Some((message, Arc::clone(&self.exports))),
+                ..self.client(0)
             };
             self.to_applier.push(ApplyInput::Export(sender));
         }
@@ -597,6 +579,7 @@ impl SimMember {
             _ => None,
         });
         self.led.extend(led);
+        self.resume_writes();
     }
 
     fn run_log_writer(&mut self, disk: &mut SimDisk) {
@@ -636,6 +619,7 @@ impl SimMember {
             .extend(out.job.map(|job| KeeperInput::Job(Box::new(job))));
         self.maintenance_left = out.work_left;
         self.due_compaction = out.due_compaction.or(self.due_compaction);
+        self.resume_writes();
     }
 
     /// Takes the revision of the automatic compaction that is due, which the caller requests.

@@ -322,7 +322,6 @@ impl<W: Waiter> Applier<W> {
         self.schedule.waits_for_space = false;
         self.state.set_free_bytes(report.free_bytes);
         self.state.set_hurry(self.hurries());
-        self.alarms.damaged |= self.progress.take_damage_seen();
         self.alarms
             .check_space(report.low, &self.state, &mut out.inputs);
         self.alarms.check_damage(&self.state, &mut out.inputs);
@@ -599,7 +598,6 @@ impl<W: Waiter> Applier<W> {
         if std::mem::take(&mut self.has_unread) {
             self.completions.unread = Some(Arc::new(UnreadValues {
                 view: Arc::clone(self.state.views().load().keys(Authorized::internal())),
-                progress: Arc::clone(&self.progress),
             }));
         }
         std::mem::take(&mut self.completions).complete();

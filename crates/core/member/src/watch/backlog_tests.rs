@@ -47,7 +47,7 @@ fn watches_of_a_slow_stream_fall_behind_together() {
             window_bytes += 200_000;
             while window_bytes > 0 {
                 let mut out = Vec::new();
-                session.pull(Waker::noop(), 16_000, ReadMode::Blocking, &mut out);
+                pull_whole(&mut session, 16_000, ReadMode::Blocking, &mut out);
                 assert!(!out.is_empty(), "the client is behind");
                 for bytes in out {
                     window_bytes -= bytes.len() as i64;

@@ -76,7 +76,7 @@ fn a_long_revision_is_sent_and_cut_as_a_short_one() {
         };
         let [mut short, mut long] = [false, true].map(|is_frugal| open(&world, is_frugal));
         write_all(&mut world, Some(vec![b'w'; 150].into()));
-        let pulled = long.pull_parted(Waker::noop(), 1, ReadMode::Cached, &mut Vec::new());
+        let pulled = long.pull(Waker::noop(), 1, ReadMode::Cached, &mut Vec::new());
         assert_eq!(pulled, Pulled::Long);
         assert_eq!(responses(&mut long), responses(&mut short));
     }

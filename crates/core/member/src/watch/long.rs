@@ -88,8 +88,11 @@ impl LongResponses {
         self.messages.iter().map(|(_, events)| events.count).sum()
     }
 
-    /// The encoded responses.
-    pub(super) fn read(&self, mode: ReadMode) -> Result<Vec<Bytes>, ReadError> {
+    /// The encoded responses, for a caller that has no limit on its memory.
+    ///
+    /// # Errors
+    /// If a value cannot be read in this `mode`.
+    pub fn read(&self, mode: ReadMode) -> Result<Vec<Bytes>, ReadError> {
         let read = |(head, events): &(Bytes, LongEvents)| {
             let (mut message, mut events) = (head.to_vec(), events.clone());
             while let Some(piece) = events.read_piece(&self.view, WATCH_RUN_BYTES_MAX, mode)? {

@@ -40,11 +40,11 @@ impl Reader {
 
     fn pull(&mut self, world: &World, budget_bytes: usize) -> Pulled {
         let mut out = Vec::new();
-        let (waker, session) = (Waker::noop(), &mut self.session);
-        let mut pulled = session.pull(waker, budget_bytes, ReadMode::Cached, &mut out);
+        let session = &mut self.session;
+        let mut pulled = pull_whole(session, budget_bytes, ReadMode::Cached, &mut out);
         if pulled == Pulled::Cold {
             self.waited += 1;
-            pulled = session.pull(waker, budget_bytes, ReadMode::Blocking, &mut out);
+            pulled = pull_whole(session, budget_bytes, ReadMode::Blocking, &mut out);
             assert_ne!(pulled, Pulled::Cold);
         }
         for bytes in out {

@@ -226,32 +226,9 @@ impl WatchSession {
         }
     }
 
-    /// Appends encoded `WatchResponse`s to `out`, up to about `budget_bytes`. `mode` says
-    /// whether it may wait for the medium.
+    /// Appends encoded `WatchResponse`s to `out`, up to about `budget_bytes`. Events that several
+    /// large responses share are not copied. `mode` says whether it may wait for the medium.
     pub fn pull(
-        &mut self,
-        waker: &Waker,
-        budget_bytes: usize,
-        mode: ReadMode,
-        out: &mut Vec<Bytes>,
-    ) -> Pulled {
-        let mut parted = Vec::new();
-        let pulled = self.pull_parted(waker, budget_bytes, mode, &mut parted);
-        out.extend(parted.into_iter().map(Bytes::from));
-        match self.long.as_ref().map(|long| long.read(mode)) {
-            None => pulled,
-            Some(Err(error)) => Pulled::of(error),
-            Some(Ok(responses)) => {
-                self.long = None;
-                out.extend(responses);
-                Pulled::Part
-            }
-        }
-    }
-
-    /// Like [`WatchSession::pull`], without a copy of the events for each large response. Long ones are
-    /// not read.
-    pub fn pull_parted(
         &mut self,
         waker: &Waker,
         budget_bytes: usize,

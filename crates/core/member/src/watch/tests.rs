@@ -233,7 +233,7 @@ fn watch_key(session: &mut WatchSession, key: &'static str, who: &AuthInfo) {
 /// All that a session has to send, pulled in the smallest steps.
 fn responses(session: &mut WatchSession) -> Vec<WatchResponse> {
     let mut out = Vec::new();
-    while session.pull(Waker::noop(), 1, ReadMode::Blocking, &mut out) == Pulled::Part {}
+    while pull_whole(session, 1, ReadMode::Blocking, &mut out) == Pulled::Part {}
     let decode = |bytes| WatchResponse::decode(bytes).expect("a response");
     out.into_iter().map(decode).collect()
 }
@@ -275,6 +275,23 @@ impl World {
 fn shapes(session: &mut WatchSession) -> Vec<(i64, usize)> {
     let shape = |one: WatchResponse| (one.header.unwrap().revision, one.events.len());
     responses(session).into_iter().map(shape).collect()
+}
+
+/// Pulls once, and reads the long responses that follow.
+fn pull_whole(
+    session: &mut WatchSession,
+    budget_bytes: usize,
+    mode: ReadMode,
+    out: &mut Vec<Bytes>,
+) -> Pulled {
+    let mut parted = Vec::new();
+    let pulled = session.pull(Waker::noop(), budget_bytes, mode, &mut parted);
+    out.extend(parted.into_iter().map(Bytes::from));
+    let Some(long) = session.take_long() else {
+        return pulled;
+    };
+    out.extend(long.read(ReadMode::Blocking).expect("readable"));
+    Pulled::Part
 }
 
 #[test]
@@ -363,7 +380,7 @@ fn lagging_watches_of_the_same_events_share_one_read_of_the_history() {
     // The values are on the medium, so a watch that must not wait has only what another has read.
     let without_reading = |world: &World, start, prev_kv| {
         let (mut session, mut out) = (watch_of_the_past(world, start, prev_kv), Vec::new());
-        let pulled = session.pull(Waker::noop(), usize::MAX, ReadMode::Cached, &mut out);
+        let pulled = pull_whole(&mut session, usize::MAX, ReadMode::Cached, &mut out);
         (pulled != Pulled::Cold).then(|| WatchResponse::decode(&out[1][..]).unwrap().events)
     };
     assert_eq!(without_reading(&world, 3, true), None);

@@ -1,7 +1,7 @@
 //! Replays the log of a recorded etcd member: the same keys, hashes, leases, members and users.
 
 use super::{apply, config, flushed, gunzip, opened, wal};
-use crate::{State, read_hash_kv, read_range};
+use crate::{State, read_hash_kv};
 use base64::prelude::*;
 use serde_json::Value;
 use tenet_base::LeaseId;
@@ -115,7 +115,7 @@ fn keys_now_and_in_the_past_are_etcds() {
         ),
     ] {
         let expected: Value = serde_json::from_slice(&json).unwrap();
-        let range = read_range(&view.kv, &everything(revision)).unwrap();
+        let range = super::whole_range(&view.kv, &everything(revision)).unwrap();
         assert_eq!(range.kvs, kvs(&expected));
         assert_eq!(range.count, number(&expected["count"]));
         assert_eq!(range.header.unwrap().revision, 376);

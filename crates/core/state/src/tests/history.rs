@@ -7,7 +7,7 @@ use super::{Outcome, apply, config, gunzip, wal};
 use crate::tables::{APPLIED, Bucket, TERM};
 use crate::{
     ConfApplied, Response, State, check_delete_range, check_put, check_range, check_txn,
-    is_read_only, read_hash_kv, read_range, read_txn,
+    is_read_only, read_hash_kv,
 };
 use base64::prelude::*;
 use tenet_proto::ApiError;
@@ -96,13 +96,13 @@ impl Replay {
 
     fn range(&self, request: &pb::RangeRequest) -> Result<pb::RangeResponse, ApiError> {
         check_range(request)?;
-        Ok(read_range(&self.state.views().load().kv, request)?)
+        Ok(super::whole_range(&self.state.views().load().kv, request)?)
     }
 
     fn txn(&mut self, request: &pb::TxnRequest) -> Result<pb::TxnResponse, ApiError> {
         check_txn(request, 128)?;
         if is_read_only(request) {
-            return Ok(read_txn(&self.state.views().load().kv, request)?);
+            return Ok(super::whole_txn(&self.state.views().load().kv, request)?);
         }
         let (logged, result) = self.request();
         assert_eq!(logged.txn.as_deref(), Some(request));

@@ -10,6 +10,12 @@ mod twin;
 mod users;
 mod wal;
 
+use crate::kv::range_response;
+use crate::{ReadFailure, Response, read_txn};
+use tenet_mvcc::View;
+use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse};
+use tenet_store::ReadMode;
+
 use crate::{Applied, Config, Fatal, State};
 use std::io::Read as _;
 use tenet_base::disk::FilePath;
@@ -96,4 +102,20 @@ fn changed(before: &ConfState, change: &ConfChange) -> ConfState {
         state.learners.sort_unstable();
     }
     state
+}
+
+/// Runs a range, however long its response is.
+fn whole_range(view: &View, request: &RangeRequest) -> Result<RangeResponse, ReadFailure> {
+    Ok(range_response(view.revision().get(), view.range(request)?))
+}
+
+/// Runs a read-only transaction, and reads its placeholders.
+pub(crate) fn whole_txn(view: &View, request: &TxnRequest) -> Result<TxnResponse, ReadFailure> {
+    let txn = read_txn(view, request, ReadMode::Blocking)?;
+    let mut response = Response::Txn(txn.expect("it may wait"));
+    response.read_placeholders(view, ReadMode::Blocking)?;
+    match response {
+        Response::Txn(response) => Ok(response),
+        other => unreachable!("a transaction has become {other:?}"),
+    }
 }

@@ -2,7 +2,7 @@
 //! and runs each transaction on a copy first.
 
 use super::config;
-use crate::{Response, State, is_read_only, read_txn};
+use crate::{Response, State, is_read_only};
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -389,7 +389,7 @@ proptest! {
             match step {
                 Step::Txn(txn) => {
                     if is_read_only(&txn) {
-                        let read = read_txn(&machine.0.views().load().kv, &txn);
+                        let read = super::whole_txn(&machine.0.views().load().kv, &txn);
                         prop_assert_eq!(read.map_err(ApiError::from), twin.clone().txn(&txn));
                     }
                     let request = InternalRaftRequest { txn: Some(txn.clone().into()), ..Default::default() };

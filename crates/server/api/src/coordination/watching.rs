@@ -1,23 +1,26 @@
 //! Watches keys of the backend, for the lock and election services.
 
 use super::{Failure, Keys};
-use crate::{Backend, PolledWatches, Status, WatchStream};
+use crate::backend::read_all;
+use crate::{Backend, Pieces, Status, WatchStream};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use prost::Message as _;
 use std::collections::VecDeque;
 use std::future::poll_fn;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use tenet_base::limits;
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use tenet_proto::mvccpb::Event;
+use tenet_proto::{ApiError, Parted};
 
 /// A watch. It ends when it is dropped.
 pub(super) struct Watching<S> {
-    stream: PolledWatches<S>,
-    pulled: VecDeque<Bytes>,
-    ready: VecDeque<WatchResponse>,
+    stream: S,
+    pulled: VecDeque<Parted>,
+    /// Reads the long responses that follow those in `pulled`.
+    long: Option<BoxFuture<'static, Result<VecDeque<Parted>, Status>>>,
 }
 
 impl<S: WatchStream> Watching<S> {
@@ -52,9 +55,9 @@ impl<S: WatchStream> Watching<S> {
             })),
         });
         Watching {
-            stream: PolledWatches::new(stream),
+            stream,
             pulled: VecDeque::new(),
-            ready: VecDeque::new(),
+            long: None,
         }
     }
 
@@ -81,25 +84,39 @@ impl<S: WatchStream> Watching<S> {
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<WatchResponse, Failure>> {
         loop {
-            if let Some(response) = self.ready.pop_front() {
-                return Poll::Ready(Ok(response));
+            if let Some(response) = self.pulled.pop_front() {
+                let response = WatchResponse::decode(Bytes::from(response));
+                return Poll::Ready(response.map_err(|_| Failure::LostWatcher));
             }
-            let pulled = self
+            if let Some(long) = &mut self.long {
+                let read = ready!(long.as_mut().poll(cx));
+                self.long = None;
+                self.pulled = read.map_err(|_| Failure::LostWatcher)?;
+                continue;
+            }
+            let more = self
                 .stream
-                .pull(cx, limits::STREAM_TURN_BYTES, &mut self.pulled);
-            let Ok(more) = pulled else {
-                return Poll::Ready(Err(Failure::LostWatcher));
-            };
-            if self.pulled.is_empty() {
+                .pull(cx.waker(), limits::STREAM_TURN_BYTES, &mut self.pulled);
+            let more = more.map_err(|_| Failure::LostWatcher)?;
+            let long = self.stream.take_long();
+            if !long.is_empty() {
+                self.long = Some(Box::pin(read_each(long)));
+            } else if self.pulled.is_empty() {
                 if more {
                     cx.waker().wake_by_ref();
                 }
                 return Poll::Pending;
             }
-            for bytes in self.pulled.drain(..) {
-                let response = WatchResponse::decode(bytes).map_err(|_| Failure::LostWatcher)?;
-                self.ready.push_back(response);
-            }
         }
     }
+}
+
+async fn read_each(long: Vec<Box<dyn Pieces>>) -> Result<VecDeque<Parted>, Status> {
+    let mut responses = VecDeque::new();
+    for mut pieces in long {
+        let mut response = Vec::new();
+        read_all(&mut *pieces, &mut response).await?;
+        responses.push_back(Bytes::from(response).into());
+    }
+    Ok(responses)
 }

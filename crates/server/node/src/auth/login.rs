@@ -4,16 +4,16 @@
 //! certificate has not used a password.
 
 use super::tokens::TokenKind;
-use crate::LocalMember;
+use crate::Node;
 use tenet_api::Call;
 use tenet_member::AuthInfo;
 use tenet_proto::ApiError;
 
-impl LocalMember {
+impl Node {
     /// The user of a call, until the password changes or the user is deleted.
     pub(crate) fn login_of(&self, call: &Call) -> AuthInfo {
         // Loaded first: a simple token that is valid afterwards is not older than this password.
-        let view = self.node.views().load();
+        let view = self.views().load();
         let who = self.user_of(call);
         match call.token() {
             Some(_) => who.login(&view.cluster.auth),
@@ -24,7 +24,7 @@ impl LocalMember {
     /// The same for a read of keys, which rejects a signed token from before the users last changed.
     pub(crate) fn reader_of(&self, call: &Call) -> AuthInfo {
         let login = self.login_of(call);
-        let revision = self.node.views().load().cluster.auth.revision();
+        let revision = self.views().load().cluster.auth.revision();
         match self.user_of(call).into_owned() {
             old @ AuthInfo::UserAt(_, signed) if signed < revision => old,
             _ => login,
@@ -37,7 +37,7 @@ impl LocalMember {
         let (TokenKind::Jwt(_), Some(token)) = (&self.auth.tokens, call.token()) else {
             return Ok(());
         };
-        let view = self.node.views().load();
+        let view = self.views().load();
         let auth = &view.cluster.auth;
         let login = token.known(|| match &*self.user_of(call) {
             // A member that is behind does not know the password yet.

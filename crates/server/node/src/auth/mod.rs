@@ -11,9 +11,6 @@ mod rights;
 mod service;
 mod tokens;
 
-pub(crate) use rights::Denials;
-
-use crate::LocalMember;
 use crate::Node;
 use attempts::Attempts;
 use passwords::Passwords;
@@ -79,9 +76,10 @@ impl Authenticator {
     #[inline]
     pub(crate) fn user_of_token<'a>(&self, node: &Node, token: &'a Token) -> Cow<'a, AuthInfo> {
         let user = match &self.tokens {
+            // Asking for its user also renews a token.
             TokenKind::Simple => token
                 .known(|| KnownToken::find(node, token))
-                .filter(|known| node.renew_token(&known.issued))
+                .filter(|known| node.tokens.user(&known.issued).is_some())
                 .map(|known| Cow::Borrowed(&known.user)),
             TokenKind::Jwt(jwt) => {
                 let text = std::str::from_utf8(token.text()).ok();
@@ -103,21 +101,22 @@ struct KnownToken {
 impl KnownToken {
     #[cold]
     fn find(node: &Node, token: &Token) -> Option<KnownToken> {
-        let issued = node.find_token(token.text())?;
-        let user = node.user_of_token(&issued);
+        let issued = node.tokens.find(token.text())?;
+        let user = node.tokens.user(&issued);
+        let user = user.map_or(AuthInfo::Invalid, |user| AuthInfo::User(Arc::clone(user)));
         Some(KnownToken { issued, user })
     }
 }
 
-impl LocalMember {
+impl Node {
     /// The user that makes a call. While authentication is disabled nobody asks for it.
     #[inline]
     pub(crate) fn user_of<'a>(&self, call: &'a Call) -> Cow<'a, AuthInfo> {
         Cow::Owned(match (&call.credentials, call.token()) {
             // Authentication may be enabled while the call waits, and nobody would repeat it.
             (Credentials::Server, _) => AuthInfo::Member,
-            _ if !self.node.auth_is_enabled() => AuthInfo::None,
-            (_, Some(token)) => return self.auth.user_of_token(&self.node, token),
+            _ if !self.auth_is_enabled() => AuthInfo::None,
+            (_, Some(token)) => return self.auth.user_of_token(self, token),
             (_, None) => match &call.caller.common_name {
                 Some(name) if self.auth.by_certificate => AuthInfo::User(name.as_str().into()),
                 _ => AuthInfo::None,
@@ -134,8 +133,8 @@ impl LocalMember {
         };
         match &self.auth.tokens {
             TokenKind::Simple if token.is_known() => {}
-            TokenKind::Simple => self.node.await_token(token.text()).await,
-            TokenKind::Jwt(jwt) if self.node.auth_is_enabled() => {
+            TokenKind::Simple => self.await_simple_token(token.text()).await,
+            TokenKind::Jwt(jwt) if self.auth_is_enabled() => {
                 if let Ok(token) = std::str::from_utf8(token.text()) {
                     jwt.check_apart(token).await;
                 }
@@ -147,18 +146,18 @@ impl LocalMember {
     /// Checks the rights that do not depend on the keys of a request. A role that was granted just
     /// now may not have arrived, so a rejection is confirmed on the newest state.
     pub(crate) async fn check_rights(&self, call: &Call, rights: Rights) -> Result<(), Status> {
-        if !self.node.auth_is_enabled() {
+        if !self.auth_is_enabled() {
             return Ok(());
         }
         let who = self.user_of(call);
         let check = || match rights {
-            Rights::Root => self.node.check_root(&who),
-            Rights::User => self.node.check_user(&who),
+            Rights::Root => self.check_root(&who),
+            Rights::User => self.check_user(&who),
             Rights::Open | Rights::Keys | Rights::Own => Ok(()),
         };
         match check() {
             Err(ApiError::PermissionDenied | ApiError::UserNotFound) => {
-                self.node.await_newest().await?;
+                self.read_barrier().await?;
                 Ok(check()?)
             }
             checked => Ok(checked?),

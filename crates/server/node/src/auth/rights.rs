@@ -1,11 +1,11 @@
-//! Users, roles and tokens in the node API.
+//! Checks rights, and reads and changes users, roles and tokens.
 
 use crate::node::Node;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tenet_base::Index;
-use tenet_member::{AuthInfo, IssuedToken, Write};
+use tenet_member::{AuthInfo, Write};
 use tenet_mvcc::View;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
@@ -18,24 +18,14 @@ use tenet_state::Response;
 /// Time between two looks whether an entry is applied.
 const APPLIED_LOOK: Duration = Duration::from_millis(2);
 
-/// The number of denied requests. Anybody may read it, so it names no user.
-#[derive(Debug, Default)]
-pub(crate) struct Denials(AtomicU64);
-
 impl Node {
-    /// The number of denied requests.
-    #[must_use]
-    pub fn denials(&self) -> u64 {
-        self.denied_requests().0.load(Ordering::Relaxed)
-    }
-
     /// Counts and logs a request for which its user has no right.
     #[cold]
     pub(crate) fn denied(&self, who: &AuthInfo, request: &str, key: &[u8], range_end: &[u8]) {
         let Some(user) = who.name() else {
             return;
         };
-        self.denied_requests().0.fetch_add(1, Ordering::Relaxed);
+        self.denials.fetch_add(1, Ordering::Relaxed);
         tracing::warn!(
             "user-name" = &**user,
             request,
@@ -52,7 +42,7 @@ impl Node {
         who: &AuthInfo,
     ) -> Result<Arc<View>, ApiError> {
         let (key, range_end) = (&request.key, &request.range_end);
-        let readable = self.frontend().readable(key, range_end, who);
+        let readable = self.frontend.readable(key, range_end, who);
         readable.inspect_err(|error| {
             if *error == ApiError::PermissionDenied {
                 self.denied(who, "range", key, range_end);
@@ -61,10 +51,10 @@ impl Node {
     }
 
     /// Counts and logs a new watch if its user has no right to it.
-    pub fn note_watch(&self, request: &WatchRequest, who: &AuthInfo) {
+    pub(crate) fn note_watch(&self, request: &WatchRequest, who: &AuthInfo) {
         if let Some(RequestUnion::CreateRequest(create)) = &request.request_union {
             let (key, range_end) = (&create.key, &create.range_end);
-            let readable = self.frontend().readable(key, range_end, who);
+            let readable = self.frontend.readable(key, range_end, who);
             if let Err(ApiError::PermissionDenied) = readable {
                 self.denied(who, "watch", key, range_end);
             }
@@ -78,30 +68,10 @@ impl Node {
         self.views().load().cluster.auth.is_enabled()
     }
 
-    /// Finds a simple token by its text.
-    #[must_use]
-    pub fn find_token(&self, text: &[u8]) -> Option<Arc<IssuedToken>> {
-        self.tokens().find(text)
-    }
-
-    /// The user of a simple token, unless it has ended.
-    #[must_use]
-    pub fn user_of_token(&self, token: &IssuedToken) -> AuthInfo {
-        let user = self.tokens().user(token);
-        user.map_or(AuthInfo::Invalid, |user| AuthInfo::User(Arc::clone(user)))
-    }
-
-    /// Lets the time to live of a simple token begin anew. Returns false if it has ended.
-    #[inline]
-    #[must_use]
-    pub fn renew_token(&self, token: &IssuedToken) -> bool {
-        self.tokens().user(token).is_some()
-    }
-
     /// Waits until this member has applied the entry that issued a simple token, but not longer than
     /// a request may take, since a forged token may name an entry that does not come.
-    pub async fn await_token(&self, token: &[u8]) {
-        if let Some(index) = self.tokens().unseen_index(token)
+    pub(super) async fn await_simple_token(&self, token: &[u8]) {
+        if let Some(index) = self.tokens.unseen_index(token)
             && index >= self.progress().applied()
             && self.auth_is_enabled()
         {
@@ -117,19 +87,11 @@ impl Node {
         }
     }
 
-    /// Waits until this member has applied everything that was acknowledged before.
-    ///
-    /// # Errors
-    /// If there is no leader, or the request times out.
-    pub async fn await_newest(&self) -> Result<(), ApiError> {
-        self.read_barrier().await
-    }
-
     /// Checks whether a user has the root role.
     ///
     /// # Errors
     /// As [`tenet_state::Auth::check_root`], and `InvalidAuthToken`.
-    pub fn check_root(&self, who: &AuthInfo) -> Result<(), ApiError> {
+    pub(crate) fn check_root(&self, who: &AuthInfo) -> Result<(), ApiError> {
         let view = self.views().load();
         let auth = &view.cluster.auth;
         auth.check_root(who.requester(auth)?).map(|_| ())
@@ -139,7 +101,7 @@ impl Node {
     ///
     /// # Errors
     /// `UserEmpty` and `InvalidAuthToken`.
-    pub fn check_user(&self, who: &AuthInfo) -> Result<(), ApiError> {
+    pub(crate) fn check_user(&self, who: &AuthInfo) -> Result<(), ApiError> {
         let view = self.views().load();
         let auth = &view.cluster.auth;
         auth.check_credentials(who.requester(auth)?).map(|_| ())
@@ -149,7 +111,7 @@ impl Node {
     ///
     /// # Errors
     /// `InvalidAuthToken`, and `AuthOldRevision` for a token from before the users last changed.
-    pub fn describe_caller(&self, who: &AuthInfo) -> Result<CallerResponse, ApiError> {
+    pub(crate) fn describe_caller(&self, who: &AuthInfo) -> Result<CallerResponse, ApiError> {
         let view = self.views().load();
         let auth = &view.cluster.auth;
         let requester = who.requester(auth)?;
@@ -161,11 +123,11 @@ impl Node {
             .map(|user| user.roles.clone())
             .unwrap_or_default();
         let held = roles.iter().filter_map(|role| auth.role(role));
-        let limits = self.frontend().limits();
+        let limits = self.frontend.limits();
         let is_root = auth.check_root(requester).is_ok();
         let without_password = auth.users_without_password().filter(|_| is_root);
         Ok(CallerResponse {
-            header: Some(self.header()),
+            header: Some(self.frontend.header()),
             auth_enabled: auth.is_enabled(),
             user: requester.user.to_owned(),
             is_root,
@@ -181,7 +143,7 @@ impl Node {
     ///
     /// # Errors
     /// As etcd's UserGet, UserList, RoleGet and RoleList.
-    pub async fn read_auth(
+    pub(crate) async fn read_auth(
         &self,
         request: &InternalRaftRequest,
         who: &AuthInfo,
@@ -189,7 +151,7 @@ impl Node {
         self.read_barrier().await?;
         let view = self.views().load();
         let auth = &view.cluster.auth;
-        let answer = auth.read(who.requester(auth)?, request, self.header());
+        let answer = auth.read(who.requester(auth)?, request, self.frontend.header());
         answer.unwrap_or(Err(ApiError::UnknownMethod))
     }
 
@@ -197,8 +159,8 @@ impl Node {
     ///
     /// # Errors
     /// If the others cannot be told. There it ends with its time to live.
-    pub async fn log_out(&self, token: &str) -> Result<(), ApiError> {
-        self.tokens().forget(token);
+    pub(crate) async fn log_out(&self, token: &str) -> Result<(), ApiError> {
+        self.tokens.forget(token);
         let request = InternalAuthenticateRequest {
             simple_token: token.to_owned(),
             ..InternalAuthenticateRequest::default()
@@ -214,11 +176,14 @@ impl Node {
     ///
     /// # Errors
     /// As the methods of etcd's Auth service.
-    pub async fn write_auth(
+    pub(crate) async fn write_auth(
         &self,
         request: InternalRaftRequest,
         who: &AuthInfo,
     ) -> Result<Response, ApiError> {
-        self.write(Write::Auth(Box::new(request)), who).await
+        Ok(self
+            .write(Write::Auth(Box::new(request)), who, None)
+            .await?
+            .0)
     }
 }

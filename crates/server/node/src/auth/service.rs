@@ -3,11 +3,12 @@
 use super::jwt::Jwt;
 use super::passwords::HashError;
 use super::tokens::TokenKind;
-use crate::LocalMember;
+use crate::Node;
+use crate::write::unpack;
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::sync::Arc;
-use tenet_api::{AuthService, Call, Status};
+use tenet_api::{AuthService, Backend as _, Call, Status};
 use tenet_member::AuthInfo;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::{InternalAuthenticateRequest, InternalRaftRequest, ResponseHeader};
@@ -35,10 +36,8 @@ macro_rules! reads {
             call: &Call,
             request: pb::$Request,
         ) -> Result<pb::$Response, Status> {
-            match self.read(call, entry!($field: request)).await? {
-                Response::$answer(response) => Ok(response),
-                other => unreachable!("the answer belongs to another request: {other:?}"),
-            }
+            let (entry, who) = (entry!($field: request), self.user_of(call));
+            Ok(unpack!($answer, self.read_auth(&entry, &who).await?))
         }
     )*};
 }
@@ -57,7 +56,7 @@ macro_rules! changes {
     )*};
 }
 
-impl LocalMember {
+impl Node {
     /// Runs a request that changes users or roles. All responses have only a header.
     async fn change(
         &self,
@@ -65,13 +64,8 @@ impl LocalMember {
         request: InternalRaftRequest,
     ) -> Result<Option<ResponseHeader>, Status> {
         let who = self.user_of(call);
-        let mut response = self.node.write_auth(request, &who).await?;
+        let mut response = self.write_auth(request, &who).await?;
         Ok(response.header_mut().copied().flatten())
-    }
-
-    async fn read(&self, call: &Call, request: InternalRaftRequest) -> Result<Response, Status> {
-        let who = self.user_of(call);
-        Ok(self.node.read_auth(&request, &who).await?)
     }
 
     /// The stored form of a new password.
@@ -93,7 +87,7 @@ impl LocalMember {
             simple_token: random_letters(),
             ..InternalAuthenticateRequest::default()
         });
-        match self.node.write_auth(entry, &AuthInfo::None).await? {
+        match self.write_auth(entry, &AuthInfo::None).await? {
             Response::Authenticate(response) => Ok(response),
             _ => Err(ApiError::UnknownMethod),
         }
@@ -126,7 +120,7 @@ impl LocalMember {
             .await?
             .map_err(|text| Status::new(Code::Unknown, text))?;
         Ok(pb::AuthenticateResponse {
-            header: Some(self.node.header()),
+            header: Some(self.header()),
             token,
         })
     }
@@ -138,7 +132,7 @@ impl LocalMember {
         request: &pb::AuthenticateRequest,
     ) -> Result<u64, ApiError> {
         let (revision, stored) = {
-            let view = self.node.views().load();
+            let view = self.views().load();
             let auth = &view.cluster.auth;
             if !auth.is_enabled() {
                 return Err(ApiError::AuthNotEnabled);
@@ -170,7 +164,7 @@ impl LocalMember {
     }
 }
 
-impl AuthService for LocalMember {
+impl AuthService for Node {
     /// The password is checked here and does not enter the log. All members register the token when
     /// they apply the entry.
     async fn authenticate(
@@ -178,7 +172,7 @@ impl AuthService for LocalMember {
         call: &Call,
         request: pb::AuthenticateRequest,
     ) -> Result<pb::AuthenticateResponse, Status> {
-        self.node.await_newest().await?;
+        self.read_barrier().await?;
         loop {
             let checked = self.check_password(call, &request).await;
             let revision = checked.inspect_err(|error| {
@@ -194,7 +188,7 @@ impl AuthService for LocalMember {
             }
             let response = self.issue_token(&request.name).await?;
             // The password may have changed since it was checked.
-            if self.node.views().load().cluster.auth.revision() == revision {
+            if self.views().load().cluster.auth.revision() == revision {
                 return Ok(response);
             }
         }

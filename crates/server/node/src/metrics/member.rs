@@ -3,14 +3,17 @@
 use super::durations;
 use crate::Node;
 use bytes::Bytes;
+use std::sync::atomic::Ordering;
+use tenet_api::Backend as _;
 use tenet_api::metrics::Page;
 use tenet_base::ids::{MemberId, Revision};
+use tenet_base::limits::SNAPSHOTS_MAX;
 use tenet_proto::etcdserverpb as pb;
 
 /// Writes the metrics of the member.
 pub(crate) fn collect(node: &Node, page: &mut Page) {
     let progress = node.progress();
-    let status = node.status();
+    let status = node.own_status();
     let header = node.header();
     let is_leader = status.leader == header.member_id;
     let flag = |flag: bool| f64::from(u8::from(flag));
@@ -81,7 +84,7 @@ pub(crate) fn collect(node: &Node, page: &mut Page) {
 }
 
 fn collect_leases(node: &Node, page: &mut Page) {
-    let counts = node.lease_counts();
+    let counts = node.lessor.counts();
     for (name, help, counter) in [
         (
             "etcd_debugging_lease_granted_total",
@@ -148,7 +151,7 @@ fn collect_state(node: &Node, page: &mut Page, local: MemberId) {
     page.counter(
         "tenet_auth_denied_total",
         "Requests for which the user had no right.",
-        node.denials(),
+        node.denials.load(Ordering::Relaxed),
     );
     for alarm in &state.cluster.alarms {
         let id = MemberId(alarm.member_id).to_string();
@@ -171,7 +174,7 @@ fn collect_state(node: &Node, page: &mut Page, local: MemberId) {
 }
 
 fn collect_counts(node: &Node, page: &mut Page) {
-    let metrics = node.metrics();
+    let metrics = &node.threads.metrics;
     let view = node.views().load();
     let (applied, reads) = (view.counts, metrics.reads());
     let dropped = view
@@ -280,7 +283,7 @@ fn collect_counts(node: &Node, page: &mut Page) {
         (
             "etcd_mvcc_db_open_read_transactions",
             "Long reads and snapshots in progress.",
-            node.open_reads() as u64,
+            (node.kept_views.count() + SNAPSHOTS_MAX - node.snapshots.available_permits()) as u64,
         ),
         (
             "etcd_server_snapshot_apply_in_progress_total",
@@ -294,7 +297,7 @@ fn collect_counts(node: &Node, page: &mut Page) {
 }
 
 fn collect_watches(node: &Node, page: &mut Page) {
-    let counts = node.watch_counts();
+    let counts = node.watches.counts();
     page.counter(
         "etcd_debugging_mvcc_events_total",
         "Events sent to watchers.",

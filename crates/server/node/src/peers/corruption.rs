@@ -8,11 +8,12 @@ use crate::Node;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::{MemberId, Revision};
+use tenet_member::Write;
 use tenet_member::corruption::{self, CompactionCheck, HashKv, Verdict, compare_all};
 use tenet_peer::{Client, HashKvAnswer};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, HashKvRequest, MemberListRequest, alarm_request::AlarmAction,
+    AlarmRequest, AlarmType, HashKvRequest, alarm_request::AlarmAction,
 };
 
 /// Hashes the keys of this member up to a revision, as asked by a peer; 0 means the newest.
@@ -20,7 +21,7 @@ pub(super) async fn hash_at(node: &Node, revision: Revision) -> Result<HashKv, A
     let request = HashKvRequest {
         revision: revision.get(),
     };
-    Ok(node.hash_kv(request).await?.into())
+    Ok(node.hash_keys(request).await?.into())
 }
 
 /// Gets the hash of each peer; `None` if a peer has none for this revision or does not respond.
@@ -119,8 +120,7 @@ async fn check_all(peers: &Peers) -> Result<(), ApiError> {
     let first = node.own_hash().await?;
     let others = ask_peers(node, &peers.client, first.asked.hash_revision).await;
     // After this linearizable read, this member has applied everything that the peers had.
-    node.member_list(MemberListRequest { linearizable: true })
-        .await?;
+    node.read_barrier().await?;
     let second = node.own_hash().await?.asked;
     let local = node.identity().member;
     if let Some((id, why)) = compare_all(local, &first, &second, &others) {
@@ -225,7 +225,7 @@ async fn raise_alarm(node: &Node, member: MemberId) {
         member_id: member.get(),
         alarm: AlarmType::Corrupt.into(),
     };
-    if let Err(error) = node.alarm(request).await {
+    if let Err(error) = node.write_as_member(Write::Alarm(request)).await {
         tracing::error!(%member, error = error.text(), "failed to raise the alarm CORRUPT");
     }
 }

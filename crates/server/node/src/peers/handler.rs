@@ -1,19 +1,17 @@
 //! Handles messages and requests from peers.
 
+use super::transfer::InstallSnapshotError;
 use super::{Peers, corruption, own_report, snapshots};
-use crate::InstallSnapshotError;
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tenet_api::Token;
+use tenet_api::{Backend as _, Token};
 use tenet_base::{LeaseId, MemberId, Revision, limits};
 use tenet_member::corruption::HashKv;
-use tenet_member::{AuthInfo, Witness};
+use tenet_member::{AuthInfo, Input, Witness};
 use tenet_peer::{
     Database, Handler, LeaseError, PromoteError, QueueFull, ReceiveSnapshotError, ResponseFuture,
 };
-use tenet_proto::etcdserverpb::{
-    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, MemberListRequest,
-};
+use tenet_proto::etcdserverpb::LeaseTimeToLiveResponse;
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
 use tenet_proto::tenetpb::{Matched, SelfReport};
@@ -26,7 +24,7 @@ static SNAPSHOTS: AtomicU64 = AtomicU64::new(0);
 
 impl Handler for Peers {
     fn receive(&self, message: Message) -> Result<(), QueueFull> {
-        match self.node.receive(message) {
+        match self.node.threads.mailboxes.receive(message) {
             true => Ok(()),
             false => Err(QueueFull),
         }
@@ -51,7 +49,7 @@ impl Handler for Peers {
                 passed.map_err(|error| ReceiveSnapshotError::Save(error.to_string()))?;
                 return taken.map_err(process);
             }
-            let file = snapshots::Incoming::new(path, node.pacer().clone());
+            let file = snapshots::Incoming::new(path, node.pacer.clone());
             let saved = file.take(database).await;
             saved.map_err(|error| ReceiveSnapshotError::Save(error.to_string()))?;
             let taken = node.receive_snapshot(message, file.path()).await;
@@ -65,11 +63,14 @@ impl Handler for Peers {
     }
 
     fn report_unreachable(&self, id: MemberId) {
-        self.node.unreachable(id);
+        self.node.threads.mailboxes.tell(Input::Unreachable(id));
     }
 
-    fn report_snapshot(&self, id: MemberId, arrived: bool) {
-        self.node.snapshot_sent(id, arrived);
+    fn report_snapshot(&self, to: MemberId, ok: bool) {
+        self.node
+            .threads
+            .mailboxes
+            .tell(Input::SnapshotSent { to, ok });
     }
 
     fn report_removed(&self, by: MemberId) {
@@ -77,7 +78,7 @@ impl Handler for Peers {
     }
 
     fn members(&self) -> Bytes {
-        list_of(&self.node.known_members())
+        list_of(&self.node.frontend.known_members())
     }
 
     fn versions(&self) -> Versions {
@@ -85,7 +86,7 @@ impl Handler for Peers {
     }
 
     fn self_report(&self) -> ResponseFuture<Option<SelfReport>> {
-        let (node, mut report) = (self.node.clone(), own_report(&self.node, Some(self)));
+        let (node, mut report) = (self.node.clone(), own_report(&self.node));
         Box::pin(async move {
             let matched = node.matched().await.unwrap_or_default().into_iter();
             report
@@ -105,7 +106,7 @@ impl Handler for Peers {
     ) -> ResponseFuture<Result<Bytes, PromoteError>> {
         let node = self.node.clone();
         let who = token.map_or(AuthInfo::None, |token| {
-            self.authenticator
+            node.auth
                 .user_of_token(&node, &Token::new(token.into()))
                 .into_owned()
         });
@@ -152,9 +153,7 @@ impl Handler for Peers {
             if !node.is_leader() {
                 return Err(LeaseError::NotPrimary);
             }
-            node.renew_witnessed(&leases, witness)
-                .await
-                .map_err(refusal)
+            node.renew_here(&leases, witness).await.map_err(refusal)
         })
     }
 
@@ -168,16 +167,7 @@ impl Handler for Peers {
             if !node.is_leader() {
                 return Err(LeaseError::NotPrimary);
             }
-            let request = LeaseTimeToLiveRequest {
-                id: lease.get(),
-                keys,
-            };
-            match node.time_to_live_here(request).await {
-                // The remaining TTL cannot tell: it is also negative if the revoke is overdue.
-                Ok(response) if response.granted_ttl == 0 => Err(LeaseError::NotFound),
-                Ok(response) => Ok(response),
-                Err(error) => Err(refusal(error)),
-            }
+            node.time_to_live_here(lease, keys).await.map_err(refusal)
         })
     }
 
@@ -185,8 +175,9 @@ impl Handler for Peers {
         let node = self.node.clone();
         Box::pin(async move {
             // The linearizable read ensures that earlier changes are applied here.
-            let listed = node.member_list(MemberListRequest { linearizable: true });
-            listed.await.map_err(|error| error.text().to_owned())?;
+            node.read_barrier()
+                .await
+                .map_err(|error| error.text().to_owned())?;
             Ok(node.views().load().cluster.downgrade.enabled)
         })
     }

@@ -15,6 +15,7 @@ mod outlet;
 mod renewals;
 mod reports;
 mod snapshots;
+mod transfer;
 mod versions;
 
 pub use corruption::check_at_start;
@@ -23,9 +24,9 @@ pub use join::join;
 pub use newcomer::check_founder;
 pub(crate) use reports::own_report;
 
-use crate::auth::Authenticator;
+use crate::Node;
 use crate::metrics::collect_peers;
-use crate::{ETCD_VERSION, Node};
+use crate::node::ETCD_VERSION;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -33,6 +34,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
 use tenet_base::MemberId;
+use tenet_member::Input;
 use tenet_peer::{Client, PeerServer, PeerUrl, Transport};
 use tenet_tls::{ClientTls, ServerTls};
 use tokio::sync::watch;
@@ -88,8 +90,6 @@ pub struct PeerSettings {
     pub tls: PeerTls,
     /// When hashes are compared.
     pub hash_checks: HashChecks,
-    /// Checks the users of forwarded requests.
-    pub authenticator: Arc<Authenticator>,
     /// The metrics of the process and its certificates, for the report of its health.
     pub health: Collectors,
 }
@@ -101,7 +101,6 @@ pub struct Peers {
     lease_clients: outlet::LeaseClients,
     tls: Option<ServerTls>,
     snapshot_dir: PathBuf,
-    authenticator: Arc<Authenticator>,
     health: Collectors,
     /// The members that are known before the log is applied.
     initial_members: Vec<(MemberId, Vec<String>)>,
@@ -134,7 +133,6 @@ impl Peers {
             client,
             tls: settings.tls.server,
             snapshot_dir: settings.snapshot_dir,
-            authenticator: settings.authenticator,
             health: settings.health,
             initial_members,
             transport: OnceLock::new(),
@@ -168,7 +166,10 @@ impl Peers {
                 peers.peer_urls.lock().insert(id, urls);
             }
         }
-        node.connect(peers.clone());
+        let is_first = node.threads.mailboxes.connect(peers.clone())
+            && node.peers.set(Arc::clone(&peers)).is_ok();
+        assert!(is_first, "a member is connected only once");
+        peers.follow_members();
         if let Some(ticks) = settings.advance_ticks {
             tokio::spawn(shorten_first_election(Arc::clone(&peers), ticks));
         }
@@ -185,7 +186,7 @@ impl Peers {
         Ok(peers)
     }
 
-    fn transport(&self) -> &Transport {
+    pub(crate) fn transport(&self) -> &Transport {
         self.transport.get().expect("set before it is shared")
     }
 
@@ -314,7 +315,7 @@ fn parse(urls: &[String]) -> Result<Vec<PeerUrl>, String> {
 async fn shorten_first_election(peers: Arc<Peers>, ticks: u32) {
     for _ in 0..FIRST_ELECTION_LOOKS {
         if peers.transport().active_count() > 1 {
-            peers.node.advance_first_election(ticks);
+            peers.node.threads.mailboxes.tell(Input::Advance(ticks));
             return;
         }
         sleep(FIRST_ELECTION_LOOK).await;

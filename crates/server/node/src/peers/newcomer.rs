@@ -91,7 +91,7 @@ impl Peers {
     /// Lets this member vote once the peers have confirmed that it is new. Completes only if it has
     /// run before and lost its data, with the text of the error.
     pub async fn admit_newcomer(&self, name: &str) -> String {
-        if !self.node.is_newcomer() {
+        if !self.node.is_newcomer {
             return pending().await;
         }
         let own = self.node.identity();
@@ -112,7 +112,7 @@ impl Peers {
         loop {
             match was_bootstrapped(own.member, &lists) {
                 Bootstrapped::No => {
-                    self.node.hold_back(None);
+                    *self.node.held_back.lock() = None;
                     self.node.take_part();
                     return pending().await;
                 }
@@ -129,7 +129,7 @@ impl Peers {
             let silent = others.iter().filter(|(id, _)| !lists.contains_key(id));
             let silent: Vec<String> = silent.flat_map(|(_, urls)| urls.clone()).collect();
             let reason = held_back(&silent, has_published(&lists));
-            self.node.hold_back(Some(reason.clone()));
+            *self.node.held_back.lock() = Some(reason.clone());
             tokio::select! {
                 Some(Ok((id, members))) = requests.join_next() => {
                     lists.insert(id, members);
@@ -144,7 +144,7 @@ impl Peers {
     pub async fn held_back(&self) {
         loop {
             sleep(LOG_INTERVAL).await;
-            if self.node.held_back().is_some() {
+            if self.node.held_back.lock().is_some() {
                 return;
             }
         }

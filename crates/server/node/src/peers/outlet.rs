@@ -2,13 +2,11 @@
 
 use super::renewals::Renewed;
 use super::{Peers, snapshots, urls_of};
-use crate::{ForwardError, Matched, PeerTransport, ResponseFuture, ttl_or_zero};
+use crate::members::Matched;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
-use std::sync::Arc;
-use std::time::Duration;
 use tenet_base::{Index, LeaseId, MemberId, limits};
-use tenet_member::Witness;
-use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError};
+use tenet_member::{ForwardError, Input, Witness};
+use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError, ResponseFuture};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
 use tenet_proto::peer::Form;
@@ -49,7 +47,10 @@ impl tenet_runtime::Outlet for Peers {
                     let pieces = snapshots::Pieces(snapshot.pieces);
                     transport.send_snapshot(message, form, Box::pin(pieces));
                 }
-                Err(_) => node.snapshot_sent(to, false),
+                Err(_) => node
+                    .threads
+                    .mailboxes
+                    .tell(Input::SnapshotSent { to, ok: false }),
             }
         });
     }
@@ -63,27 +64,18 @@ impl tenet_runtime::Outlet for Peers {
     }
 }
 
-impl PeerTransport for Peers {
-    fn connected_for(&self, id: MemberId) -> Option<Duration> {
-        let since = self.transport().active_since(id)?;
-        Some(since.elapsed())
-    }
-
-    fn renew(&self, leader: MemberId, lease: LeaseId) -> ResponseFuture<Result<i64, ForwardError>> {
-        let (client, urls) = (self.lease_clients.alone.clone(), self.urls_of(leader));
-        Box::pin(async move { flat(client.keep_alive(&urls, lease).await) })
-    }
-
-    fn renew_all(
+impl Peers {
+    /// Forwards renewals to the leader. Returns the TTLs in the same order, zero for leases that do not
+    /// exist.
+    pub(crate) async fn ask_to_renew(
         &self,
         leader: MemberId,
         leases: Vec<LeaseId>,
-    ) -> ResponseFuture<Result<Vec<i64>, ForwardError>> {
+    ) -> Result<Vec<i64>, ForwardError> {
         // Only Tenet takes this form, and several renewals in a request. etcd needs a connection for each
         // renewal under way, and does not limit them.
         if self.transport().snapshot_form(leader) != Form::Entries {
-            let (client, urls) = (self.client.clone(), self.urls_of(leader));
-            return Box::pin(async move { renew_alone(&client, &urls, leases).await });
+            return Box::pin(renew_alone(&self.client, &self.urls_of(leader), leases)).await;
         }
         let (node, client) = (self.node.clone(), self.lease_clients.shared.clone());
         let send = move |leases: Vec<LeaseId>| -> ResponseFuture<Renewed> {
@@ -97,60 +89,59 @@ impl PeerTransport for Peers {
             )
         };
         let (node, client) = (self.node.clone(), self.lease_clients.alone.clone());
-        let (renewals, own) = (self.renewals.clone(), leases.clone());
+        let own = leases.clone();
         let alone = move || -> ResponseFuture<_> {
             Box::pin(async move { renew_alone(&client, &urls_of(&node, leader), own).await })
         };
-        Box::pin(async move { renewals.renew(leader, leases, send, alone).await })
+        self.renewals.renew(leader, leases, send, alone).await
     }
 
-    fn time_to_live(
+    /// Asks the leader for the remaining TTL of a lease.
+    pub(crate) async fn ask_time_to_live(
         &self,
         leader: MemberId,
         lease: LeaseId,
         keys: bool,
-    ) -> ResponseFuture<Result<LeaseTimeToLiveResponse, ForwardError>> {
-        let (client, urls) = (self.lease_clients.queries.clone(), self.urls_of(leader));
-        Box::pin(async move { flat(client.time_to_live(&urls, lease, keys).await) })
+    ) -> Result<LeaseTimeToLiveResponse, ForwardError> {
+        let (client, urls) = (&self.lease_clients.queries, self.urls_of(leader));
+        flat(client.time_to_live(&urls, lease, keys).await)
     }
 
-    fn matched(&self, leader: MemberId) -> ResponseFuture<Result<Matched, ForwardError>> {
-        let (client, urls) = (self.client.clone(), self.urls_of(leader));
-        Box::pin(async move {
-            let report = client.self_report(&urls).await;
-            let report = report.map_err(|error| ForwardError::Unavailable(error.to_string()))?;
-            let matched = report.unwrap_or_default().matched.into_iter();
-            Ok(matched
-                .map(|one| (MemberId(one.member_id), Index(one.index)))
-                .collect())
-        })
+    /// Asks the leader how far the logs of the members match its own. Empty if it does not tell, as etcd.
+    pub(crate) async fn ask_matched(&self, leader: MemberId) -> Result<Matched, ForwardError> {
+        let report = self.client.self_report(&self.urls_of(leader)).await;
+        let report = report.map_err(|error| ForwardError::Unavailable(error.to_string()))?;
+        let matched = report.unwrap_or_default().matched.into_iter();
+        Ok(matched
+            .map(|one| (MemberId(one.member_id), Index(one.index)))
+            .collect())
     }
 
-    fn promote(
+    /// Forwards the promotion of a learner to the leader, with the token of the client.
+    pub(crate) async fn ask_to_promote(
         &self,
         leader: MemberId,
         learner: MemberId,
-        token: Option<String>,
-    ) -> ResponseFuture<Result<Vec<Member>, ForwardError>> {
-        let (client, urls) = (self.client.clone(), self.urls_of(leader));
-        Box::pin(async move {
-            match client.promote(&urls, learner, token.as_deref()).await {
-                Ok(Ok(json)) => super::join::members_of(&json)
-                    .map(|members| members.iter().map(Into::into).collect())
-                    .map_err(ForwardError::Unavailable),
-                Ok(Err(PromoteError::NotFound)) => {
-                    Err(ForwardError::Refused(ApiError::MemberNotFound))
-                }
-                Ok(Err(PromoteError::NotLearner)) => {
-                    Err(ForwardError::Refused(ApiError::MemberNotLearner))
-                }
-                Ok(Err(PromoteError::NotReady)) => {
-                    Err(ForwardError::Refused(ApiError::LearnerNotReady))
-                }
-                Ok(Err(PromoteError::Other(why))) => Err(ForwardError::Unavailable(why)),
-                Err(error) => Err(ForwardError::Unavailable(error.to_string())),
+        token: Option<&str>,
+    ) -> Result<Vec<Member>, ForwardError> {
+        match self
+            .client
+            .promote(&self.urls_of(leader), learner, token)
+            .await
+        {
+            Ok(Ok(json)) => super::join::members_of(&json)
+                .map(|members| members.iter().map(Into::into).collect())
+                .map_err(ForwardError::Unavailable),
+            Ok(Err(PromoteError::NotFound)) => Err(ForwardError::Refused(ApiError::MemberNotFound)),
+            Ok(Err(PromoteError::NotLearner)) => {
+                Err(ForwardError::Refused(ApiError::MemberNotLearner))
             }
-        })
+            Ok(Err(PromoteError::NotReady)) => {
+                Err(ForwardError::Refused(ApiError::LearnerNotReady))
+            }
+            Ok(Err(PromoteError::Other(why))) => Err(ForwardError::Unavailable(why)),
+            Err(error) => Err(ForwardError::Unavailable(error.to_string())),
+        }
     }
 }
 
@@ -166,7 +157,10 @@ async fn renew_alone(
     {
         return Ok(ttls);
     }
-    let renew = async |lease| ttl_or_zero(flat(client.keep_alive(urls, lease).await));
+    let renew = async |lease| match client.keep_alive(urls, lease).await {
+        Ok(Err(LeaseError::NotFound)) => Ok(0),
+        answered => flat(answered),
+    };
     let renewals = stream::iter(leases).map(renew);
     renewals
         .buffered(limits::LEASE_RENEWALS_APART_MAX)
@@ -191,9 +185,6 @@ fn flat<T>(answered: Result<Result<T, LeaseError>, CallError>) -> Result<T, Forw
         Err(error) => Err(ForwardError::Unavailable(error.to_string())),
     }
 }
-
-/// Checks at compile time that [`Peers`] is also the transport of the runtime.
-const _: fn(Arc<Peers>) -> Arc<dyn PeerTransport> = |peers| peers;
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,6 @@
 //! Invariant: a renewal is answered from a request that left after it came. The queue needs no limit of its
 //! own: [`LEASE_RENEWALS_TOGETHER_MAX`] leave as soon as they are taken, without a wait for the leader.
 
-use crate::{ForwardError, ResponseFuture};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -19,6 +18,8 @@ use tenet_base::limits::{
     LEASE_RENEWALS_GATHER_MS, LEASE_RENEWALS_SHARED_MS, LEASE_RENEWALS_TOGETHER_MAX,
 };
 use tenet_base::{LeaseId, MemberId};
+use tenet_member::ForwardError;
+use tenet_peer::ResponseFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 

@@ -17,15 +17,15 @@ use tenet_proto::tenetpb::SelfReport;
 use tokio::time::timeout;
 
 /// The report of this member. It has no keys and no names of users.
-pub(crate) fn own_report(node: &Node, peers: Option<&Peers>) -> SelfReport {
+pub(crate) fn own_report(node: &Node) -> SelfReport {
     let mut page = Page::new();
     metrics::collect(node, &mut page);
-    if let Some(peers) = peers {
+    if let Some(peers) = node.peers.get() {
         peers.health.collect(&mut page);
     }
     let text = page.print();
     SelfReport {
-        status: Some(node.status()),
+        status: Some(node.own_status()),
         metrics: tenet_doctor::needed_lines(&text)
             .collect::<Vec<_>>()
             .join("\n"),
@@ -51,7 +51,7 @@ impl Peers {
         let report = report.unwrap_or_else(|| SelfReport {
             status: Some(StatusResponse {
                 version: versions.server,
-                leader: self.node.leader().map_or(0, MemberId::get),
+                leader: self.node.progress().leader().map_or(0, MemberId::get),
                 ..StatusResponse::default()
             }),
             ..SelfReport::default()

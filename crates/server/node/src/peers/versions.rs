@@ -6,7 +6,7 @@
 use super::{Peers, parse};
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_member::next_version;
+use tenet_member::{next_version, propose_version};
 use tenet_state::Version;
 
 const INTERVAL: Duration = Duration::from_secs(4);
@@ -54,6 +54,7 @@ async fn decide(peers: &Peers) {
     }
     if let Some(next) = next_version(&view.cluster, versions) {
         tracing::info!(version = %next, "updating cluster version using v3 API");
-        peers.node.propose_cluster_version(next);
+        let proposal = propose_version(&peers.node.frontend, next);
+        peers.node.threads.mailboxes.tell(proposal);
     }
 }

@@ -1,6 +1,5 @@
 //! Runs reads that may wait for the medium on blocking threads, a limited number at a time.
 
-use crate::node::read_error;
 use std::sync::Arc;
 use tenet_proto::ApiError;
 use tenet_state::ReadFailure;
@@ -39,8 +38,8 @@ impl ColdReads {
         &self,
         mut item: T,
         read: impl Fn(&mut T, ReadMode) -> Result<bool, ReadFailure> + Send + 'static,
-    ) -> Result<T, ApiError> {
-        if read(&mut item, ReadMode::Cached).map_err(read_error)? {
+    ) -> Result<T, ReadFailure> {
+        if read(&mut item, ReadMode::Cached)? {
             return Ok(item);
         }
         self.read_cold(item, read).await
@@ -54,14 +53,14 @@ impl ColdReads {
         &self,
         mut item: T,
         read: impl Fn(&mut T, ReadMode) -> Result<bool, ReadFailure> + Send + 'static,
-    ) -> Result<T, ApiError> {
+    ) -> Result<T, ReadFailure> {
         tokio::task::yield_now().await;
         let permit = self.permit().await?;
-        if read(&mut item, ReadMode::Cached).map_err(read_error)? {
+        if read(&mut item, ReadMode::Cached)? {
             return Ok(item);
         }
         let work = move || read(&mut item, ReadMode::Blocking).map(|_| item);
-        run_with(permit, work).await?.map_err(read_error)
+        run_with(permit, work).await?
     }
 }
 

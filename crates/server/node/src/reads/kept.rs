@@ -79,6 +79,11 @@ impl KeptViews {
         kept
     }
 
+    /// The newest published view of the keys, for a read that goes on after its rights were checked.
+    pub(crate) fn newest(&self) -> Arc<View> {
+        Arc::clone(self.views.load().keys(Authorized::internal()))
+    }
+
     /// The number of long responses.
     pub(crate) fn count(&self) -> usize {
         let all = self.all.lock();
@@ -94,7 +99,7 @@ impl KeptViews {
             !all.is_empty(),
         );
         drop(all);
-        let newest = Arc::clone(self.views.load().keys(Authorized::internal()));
+        let newest = self.newest();
         // The views that stay behind, and their bytes. The responses that began last keep theirs.
         let (mut staying, mut bytes) = (Vec::new(), 0);
         for kept in alive.iter().rev() {

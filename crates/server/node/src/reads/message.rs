@@ -7,8 +7,10 @@
 use super::kept::KeptView;
 use crate::node::Node;
 use bytes::{Buf as _, Bytes};
+use futures_util::TryFutureExt as _;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tenet_api::{NextPiece, Pieces, Status};
 use tenet_member::LongEvents;
 use tenet_mvcc::{LongRange, MvccError, View};
 use tenet_proto::ApiError;
@@ -17,7 +19,7 @@ use tenet_store::ReadMode;
 
 /// Encoded fields of a response.
 #[derive(Debug)]
-pub struct LongMessage {
+pub(crate) struct LongMessage {
     node: Node,
     view: Arc<KeptView>,
     /// The first is that of the last piece.
@@ -32,7 +34,7 @@ pub struct LongMessage {
 
 /// A part of a message.
 #[derive(Debug)]
-pub(super) enum Part {
+pub(crate) enum Part {
     /// These bytes, and how many of them were returned.
     Bytes(Bytes, usize),
     Range(Box<LongRange>),
@@ -85,9 +87,29 @@ impl Part {
     }
 }
 
+impl Pieces for LongMessage {
+    fn len_bytes(&self) -> u64 {
+        self.len_bytes
+    }
+
+    fn next(&mut self, bytes_max: usize) -> NextPiece<'_> {
+        Box::pin(self.next_piece(bytes_max).map_err(Status::from))
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.extra_bytes + self.parts.front().map_or(0, Part::held_bytes)
+    }
+
+    fn take_back(&mut self, unsent_bytes: usize) -> bool {
+        self.sent_bytes += self.parts.front_mut().map_or(0, Part::rewind);
+        self.sent_bytes -= unsent_bytes;
+        true
+    }
+}
+
 impl LongMessage {
     /// A message whose parts have `len_bytes` together.
-    pub(super) fn new(
+    pub(crate) fn new(
         node: &Node,
         view: Arc<KeptView>,
         parts: VecDeque<Part>,
@@ -109,31 +131,9 @@ impl LongMessage {
         self.extra_bytes += bytes;
     }
 
-    /// The length of all pieces.
-    #[must_use]
-    pub fn len_bytes(&self) -> u64 {
-        self.len_bytes
-    }
-
-    /// The memory that it holds at most, without the pieces that it has returned.
-    #[must_use]
-    pub fn held_bytes(&self) -> usize {
-        self.extra_bytes + self.parts.front().map_or(0, Part::held_bytes)
-    }
-
-    /// Takes back so many bytes at the end of the last piece: the next one begins with them. Frees what was read
-    /// ahead.
-    pub fn take_back(&mut self, unsent_bytes: usize) {
-        self.sent_bytes += self.parts.front_mut().map_or(0, Part::rewind);
-        self.sent_bytes -= unsent_bytes;
-    }
-
-    /// The next piece: at most about `bytes_max`, or a single key-value that is longer. Empty after the last.
-    ///
-    /// # Errors
-    /// If a value cannot be read, or the member stops. `Compacted` if the client was too slow after a
-    /// compaction. Every later call fails too.
-    pub async fn next(&mut self, bytes_max: usize) -> Result<Bytes, ApiError> {
+    /// Fails if a value cannot be read, or the member stops; with `Compacted` if the client was too slow
+    /// after a compaction. Every later call fails too.
+    async fn next_piece(&mut self, bytes_max: usize) -> Result<Bytes, ApiError> {
         if std::mem::replace(&mut self.has_failed, true) {
             return Err(ApiError::Stopped);
         }
@@ -163,7 +163,10 @@ impl LongMessage {
         bytes_max: usize,
     ) -> Result<(Option<Bytes>, Part), ApiError> {
         let node = &self.node;
-        let view = self.view.read(&node.newest()).ok_or(ApiError::Compacted)?;
+        let view = self
+            .view
+            .read(&node.kept_views.newest())
+            .ok_or(ApiError::Compacted)?;
         if let Part::Unsorted(request, field) = &part {
             let mut range = Box::pin(node.sorted(&view, request)).await?.whole();
             range.set_field(*field);
@@ -172,7 +175,7 @@ impl LongMessage {
         let (piece, part) = match part.read(&view, bytes_max, ReadMode::Cached) {
             Err(error) if error.is_cold() => {
                 let read = move || (part.read(&view, bytes_max, ReadMode::Blocking), part);
-                node.cold_reads().run(read).await?
+                node.cold_reads.run(read).await?
             }
             piece => (piece, part),
         };

@@ -1,20 +1,17 @@
-//! Reads that return much or wait for the medium, and the limits on their memory and threads.
+//! Reads of keys, and the limits on their memory and threads.
 //!
 //! All clients share one [`KeptViews`] and one [`ColdReads`]. Both are per member, not per
 //! connection, so a slow or large read takes no more than its share from the others.
 
-mod browse;
 mod cold;
+mod failure;
 mod kept;
-mod long;
 mod message;
+mod range;
 mod txn;
-mod watches;
 
 pub(crate) use cold::ColdReads;
+pub(crate) use failure::read_error;
 pub(crate) use kept::KeptViews;
-pub use long::{LongRangeResponse, OpenedRange, RangeStream};
-pub use message::LongMessage;
-pub(crate) use txn::Unread;
-pub use txn::{OpenError, OpenedResponse, UnreadResponse};
-pub use watches::Watches;
+pub(crate) use message::{LongMessage, Part};
+pub(crate) use range::Chunks;

@@ -1,134 +1,56 @@
-//! The responses of transactions and deletes. A short one is returned whole; the key-values of a long one are
-//! measured, and read while they are sent.
+//! Transactions, and the long responses of transactions and deletes, whose key-values are measured, and
+//! read while they are sent.
 
 use super::message::{LongMessage, Part};
-use crate::node::{Node, read_error, unexpected};
+use crate::node::Node;
+use crate::task::own_task;
+use crate::write::Unread;
 use std::sync::Arc;
 use std::time::Instant;
+use tenet_api::{Answer, Call, LongResponse, Status};
 use tenet_base::Revision;
 use tenet_base::limits::RANGE_STEP_ENTRIES;
 use tenet_member::{AuthInfo, Write};
 use tenet_mvcc::{View, deferred};
-use tenet_proto::ApiError;
-use tenet_proto::etcdserverpb::{
-    DeleteRangeRequest, DeleteRangeResponse, ResponseHeader, TxnRequest, TxnResponse,
-};
+use tenet_proto::etcdserverpb::{RangeResponse, TxnRequest, TxnResponse};
 use tenet_proto::nested::first_key;
+use tenet_proto::{ApiError, Code};
 use tenet_state::{
     GIVEN_UP, List, Outlined, ReadFailure, Response, check_txn, is_read_only, is_serializable,
     outline,
 };
 use tenet_store::ReadMode;
 
-/// The view that has the values of a long response; `None` if the response is complete.
-pub(crate) type Unread = Option<Arc<View>>;
-
-/// The response to a transaction or a delete.
-#[derive(Debug)]
-pub enum OpenedResponse<T> {
-    /// A short response, complete.
-    Whole(T),
-    /// A long one.
-    Long(Box<UnreadResponse<T>>),
-}
-
-/// A response whose key-values are neither measured nor read.
-#[derive(Debug)]
-pub struct UnreadResponse<T> {
-    response: Response,
-    view: Arc<View>,
-    unpack: fn(Response) -> T,
-}
-
-impl<T> OpenedResponse<T> {
-    #[inline]
-    fn new(response: Response, unread: Unread, unpack: fn(Response) -> T) -> Self {
-        match unread {
-            None => OpenedResponse::Whole(unpack(response)),
-            Some(view) => OpenedResponse::Long(Box::new(UnreadResponse {
-                response,
-                view,
-                unpack,
-            })),
-        }
-    }
-}
-
-/// Why a long response cannot be sent.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// As in etcd.
-    #[error("{0}")]
-    Api(#[from] ApiError),
-    /// The write has taken effect, but its response was given up.
-    #[error(
-        "the transaction was applied, but its response is lost: it reads too many keys between two writes \
-         to their range; read them before the first write or after the last"
-    )]
-    GivenUp,
-}
+/// The error of a write that has taken effect, but whose response was given up.
+const RESPONSE_LOST: &str = "the transaction was applied, but its response is lost: it reads too many keys \
+    between two writes to their range; read them before the first write or after the last";
 
 impl Node {
-    /// Deletes keys.
-    ///
-    /// # Errors
-    /// As etcd's DeleteRange.
-    pub async fn delete_range(
-        &self,
-        request: DeleteRangeRequest,
-        who: &AuthInfo,
-    ) -> Result<DeleteRangeResponse, ApiError> {
-        self.read_whole(self.open_delete_range(request, who).await?)
-            .await
-    }
-
-    /// The same, but a long response is not read.
-    ///
-    /// # Errors
-    /// As etcd's DeleteRange.
-    pub fn open_delete_range(
-        &self,
-        request: DeleteRangeRequest,
-        who: &AuthInfo,
-    ) -> impl Future<Output = Result<OpenedResponse<DeleteRangeResponse>, ApiError>> {
-        let open = |response, unread| OpenedResponse::new(response, unread, as_delete);
-        self.write_and(Write::DeleteRange(request), who, open)
-    }
-
     /// Runs a transaction; one that only reads is not proposed.
-    ///
-    /// # Errors
-    /// As etcd's Txn.
-    pub async fn txn(&self, request: TxnRequest, who: &AuthInfo) -> Result<TxnResponse, ApiError> {
-        self.read_whole(self.open_txn(request, who).await?).await
-    }
-
-    /// The same, but a long response is not read.
-    ///
-    /// # Errors
-    /// As etcd's Txn.
-    pub fn open_txn(
+    #[expect(clippy::manual_async_fn, reason = "it would store the request twice")]
+    pub(crate) fn run_txn(
         &self,
         request: TxnRequest,
         who: &AuthInfo,
-    ) -> impl Future<Output = Result<OpenedResponse<TxnResponse>, ApiError>> {
-        let open = |response, unread| OpenedResponse::new(response, unread, as_txn);
+        call: Option<&Call>,
+    ) -> impl Future<Output = Result<(Response, Unread), ApiError>> {
         async move {
             if !is_read_only(&request) {
-                return self.write_and(Write::Txn(request), who, open).await;
+                return self.write(Write::Txn(request), who, call).await;
             }
-            check_txn(&request, self.frontend().limits().txn_ops_max)?;
+            check_txn(&request, self.frontend.limits().txn_ops_max)?;
             if !is_serializable(&request) {
                 self.read_barrier().await?;
             }
             let begin = Instant::now();
             let result = self.read_txn(request, who).await;
-            self.metrics()
+            self.threads
+                .metrics
                 .read_txn(result.as_ref().ok().map(|(txn, _)| txn), begin);
             let (txn, view) = result?;
             let mut response = Response::Txn(txn);
             let unread = response.has_placeholders().then_some(view);
-            Ok(open(response, unread))
+            Ok((response, unread))
         }
     }
 
@@ -139,7 +61,7 @@ impl Node {
         request: TxnRequest,
         who: &AuthInfo,
     ) -> Result<(TxnResponse, Arc<View>), ApiError> {
-        match self.frontend().open_txn(&request, who, ReadMode::Cached) {
+        match self.frontend.txn(&request, who, ReadMode::Cached) {
             Ok(Some(opened)) => return Ok(opened),
             Ok(None) => {}
             Err(error) => {
@@ -147,47 +69,36 @@ impl Node {
                     let (key, range_end) = first_key(&request);
                     self.denied(who, "txn", key, range_end);
                 }
-                return Err(read_error(error));
+                return Err(self.failed_read(error));
             }
         }
         let (node, who) = (self.clone(), who.clone());
-        let read = move || node.frontend().open_txn(&request, &who, ReadMode::Blocking);
-        let opened = Box::pin(self.cold_reads().run(read)).await?;
-        Ok(opened.map_err(read_error)?.expect("it may wait"))
+        let read = move || node.frontend.txn(&request, &who, ReadMode::Blocking);
+        let opened = Box::pin(self.cold_reads.run(read)).await?;
+        Ok(opened
+            .map_err(|error| self.failed_read(error))?
+            .expect("it may wait"))
     }
 
-    async fn read_whole<T>(&self, opened: OpenedResponse<T>) -> Result<T, ApiError> {
-        let UnreadResponse {
-            mut response,
-            view,
-            unpack,
-        } = match opened {
-            OpenedResponse::Whole(response) => return Ok(response),
-            OpenedResponse::Long(unread) => *unread,
-        };
-        let read = move || {
-            response
-                .read_placeholders(&view, ReadMode::Blocking)
-                .map(|()| response)
-        };
-        let response = self.cold_reads().run(read).await?;
-        response
-            .map(unpack)
-            .map_err(|error| self.failed_read(error))
-    }
-
-    /// Measures a long response. Returns its header, and all of its bytes.
-    ///
-    /// # Errors
-    /// If a value that it is sorted by cannot be read, or it was given up.
-    pub async fn open_long<T>(
+    /// Measures a long response in a separate task, since that visits all its keys.
+    pub(crate) fn open_long(
         &self,
-        unread: UnreadResponse<T>,
-    ) -> Result<(Option<ResponseHeader>, LongMessage), OpenError> {
-        let UnreadResponse {
-            mut response, view, ..
-        } = unread;
-        let header = response.header_mut().and_then(|header| *header);
+        response: Response,
+        view: Arc<View>,
+    ) -> impl Answer<Box<LongResponse>> + use<> {
+        let node = self.clone();
+        own_task(async move { node.measure_all(response, view).await.map(Box::new) })
+    }
+
+    async fn measure_all(
+        &self,
+        mut response: Response,
+        view: Arc<View>,
+    ) -> Result<LongResponse, Status> {
+        let frame = RangeResponse {
+            header: response.header_mut().and_then(Option::take),
+            ..RangeResponse::default()
+        };
         let mut lists = response.unread_lists();
         // A record is kept while no compaction has passed its revision.
         let revisions = lists.iter_mut().flat_map(|list| list.kvs().iter());
@@ -208,9 +119,9 @@ impl Node {
             Outlined::Bytes(bytes) => Some(Part::Bytes(bytes.into(), 0)),
             Outlined::List(_) => unread.next(),
         });
-        let view = self.kept_views().keep(view, Revision(oldest));
-        let message = LongMessage::new(self, view, parts.collect(), len);
-        Ok((header, message))
+        let view = self.kept_views.keep(view, Revision(oldest));
+        let pieces = Box::new(LongMessage::new(self, view, parts.collect(), len));
+        Ok(LongResponse { frame, pieces })
     }
 
     /// Returns the part for the placeholders of a list, and its length.
@@ -219,11 +130,13 @@ impl Node {
         list: &mut List<'_>,
         view: &Arc<View>,
         is_first: bool,
-    ) -> Result<(Part, u64), OpenError> {
+    ) -> Result<(Part, u64), Status> {
         let (request, mut unsorted) = (deferred(list.kvs()), None);
         let mut range = match &request {
             None => view.long_list(list.kvs()),
-            Some(request) if request.revision == GIVEN_UP => return Err(OpenError::GivenUp),
+            Some(request) if request.revision == GIVEN_UP => {
+                return Err(Status::new(Code::ResourceExhausted, RESPONSE_LOST));
+            }
             Some(request) => match view
                 .long_range(request)
                 .map_err(|error| self.failed_read(error))?
@@ -250,19 +163,5 @@ impl Node {
             None => Part::Range(Box::new(range)),
         };
         Ok((part, measured.bytes))
-    }
-}
-
-fn as_delete(response: Response) -> DeleteRangeResponse {
-    match response {
-        Response::DeleteRange(response) => response,
-        other => unexpected(&other),
-    }
-}
-
-fn as_txn(response: Response) -> TxnResponse {
-    match response {
-        Response::Txn(response) => response,
-        other => unexpected(&other),
     }
 }

@@ -1,9 +1,8 @@
 //! Tests of writes that return values from a real disk.
 
-use super::{damage, options, put, value_of};
+use super::{Node, damage, options, put, start, value_of};
 use tenet_base::limits::RANGE_PIECE_KEYS;
-use tenet_member::AuthInfo;
-use tenet_node::{Node, Options, start};
+use tenet_node::Options;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{DeleteRangeRequest, PutRequest};
 
@@ -23,7 +22,7 @@ async fn restarted(dir: &tempfile::TempDir, meddle: impl FnOnce(&Options)) -> No
     let node = start(&few).unwrap();
     for number in 0..KEYS {
         let put = put(&format!("k{number:03}"), &value(number));
-        node.put(put, &AuthInfo::Member).await.unwrap();
+        node.put(put).await.unwrap();
     }
     node.stop().await;
     drop(node);
@@ -40,7 +39,7 @@ async fn a_delete_returns_all_values_from_files_and_memory() {
         range_end: "l".into(),
         prev_kv: true,
     };
-    let deleted = node.delete_range(delete, &AuthInfo::Member).await.unwrap();
+    let deleted = node.delete_range(delete).await.unwrap();
     let values = Vec::from_iter(deleted.prev_kvs.into_iter().map(|kv| kv.value));
     assert_eq!(values, Vec::from_iter((0..KEYS).map(value)));
     node.stop().await;
@@ -55,12 +54,17 @@ async fn a_put_takes_effect_and_raises_the_alarm_if_the_value_to_return_is_damag
             prev_kv: true,
             ..put(key, "new")
         };
-        node.put(request, &AuthInfo::Member)
+        node.put(request)
     };
     assert_eq!(swap("k000").await.unwrap().prev_kv.unwrap().value, value(0));
     assert_eq!(swap("k001").await, Err(ApiError::Corrupt));
     assert_eq!(value_of(&node, "k001").await.as_deref(), Some("new"));
-    while !node.status().errors.iter().any(|e| e.contains("CORRUPT")) {
+    while !node
+        .own_status()
+        .errors
+        .iter()
+        .any(|e| e.contains("CORRUPT"))
+    {
         tokio::task::yield_now().await;
     }
     node.stop().await;

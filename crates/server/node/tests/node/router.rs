@@ -1,25 +1,27 @@
 //! More watchers than the applier routes to.
 
 use super::*;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
+use tenet_api::WatchStream;
 use tenet_base::limits::WATCH_COSTLY_PLACES_MIN;
-use tenet_member::Pulled;
-use tenet_node::Watches;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use tenet_proto::prost::Message as _;
 
-async fn next_responses(watches: &mut Watches) -> Vec<WatchResponse> {
-    let mut out = Vec::new();
-    let pulled = poll_fn(|cx| match watches.pull(cx.waker(), usize::MAX, &mut out) {
-        Pulled::All if out.is_empty() => Poll::Pending,
-        _ => Poll::Ready(()),
-    });
+async fn next_responses(watches: &mut impl WatchStream) -> Vec<WatchResponse> {
+    let mut out = VecDeque::new();
+    let pulled = poll_fn(
+        |cx| match watches.pull(cx.waker(), usize::MAX, &mut out).unwrap() {
+            false if out.is_empty() => Poll::Pending,
+            _ => Poll::Ready(()),
+        },
+    );
     let pulled = tokio::time::timeout(Duration::from_secs(60), pulled).await;
     pulled.expect("events are missing");
-    let decode = |bytes| WatchResponse::decode(bytes).unwrap();
+    let decode = |parted| WatchResponse::decode(bytes::Bytes::from(parted)).unwrap();
     out.into_iter().map(decode).collect()
 }
 
@@ -36,12 +38,12 @@ async fn each_of_many_watchers_gets_all_writes_in_order() {
             key: "k".into(),
             ..WatchCreateRequest::default()
         }));
-        watches.request(WatchRequest { request_union }, &AuthInfo::Member);
+        watches.request(WatchRequest { request_union });
         assert!(next_responses(&mut watches).await[0].created);
     }
     let write = async {
         for _ in 0..PUTS {
-            node.put(put("k", "v"), &AuthInfo::Member).await.unwrap();
+            node.put(put("k", "v")).await.unwrap();
         }
     };
     let read = async {

@@ -1,24 +1,25 @@
 //! Tests of snapshots of a running member, and of members that are restored from one.
 
-use super::{get, options, put, value_of};
+use super::{Node, get, options, put, start, value_of};
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use std::assert_matches;
 use std::path::Path;
+use tenet_api::Messages;
 use tenet_base::MemberId;
 use tenet_bolt::{Content, Db};
 use tenet_datadir::{NewCluster, RestoreTarget};
-use tenet_member::{AuthInfo, Founder};
-use tenet_node::{Node, Options, SnapshotStream, start};
+use tenet_member::Founder;
+use tenet_node::Options;
 use tenet_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
-    LeaseTimeToLiveRequest, PutRequest,
+    LeaseTimeToLiveRequest, PutRequest, SnapshotResponse,
 };
 use tenet_proto::peer::Form;
 use tenet_state::{Import, State};
 
 /// The file of a snapshot, after checks of its length, blobs and checksum.
-async fn file(mut snapshot: SnapshotStream) -> Bytes {
+async fn file(mut snapshot: impl Messages<SnapshotResponse>) -> Bytes {
     let mut blobs: Vec<(u64, Bytes)> = Vec::new();
     while let Some(message) = snapshot.next().await {
         let message = message.unwrap();
@@ -95,14 +96,14 @@ async fn write_history(node: &Node) {
             lease: if n % 50 == 0 { 77 } else { 0 },
             ..put(&format!("k{}", n % 150), &value)
         };
-        node.put(request, &AuthInfo::Member).await.unwrap();
+        node.put(request).await.unwrap();
     }
     for key in ["k3", "k77"] {
         let delete = DeleteRangeRequest {
             key: key.into(),
             ..DeleteRangeRequest::default()
         };
-        node.delete_range(delete, &AuthInfo::Member).await.unwrap();
+        node.delete_range(delete).await.unwrap();
     }
     let compaction = CompactionRequest {
         revision: 200,
@@ -119,11 +120,9 @@ async fn a_snapshot_is_of_one_moment_and_starts_a_member_that_goes_on() {
     write_history(&node).await;
     let expected = hash(&node).await;
     let snapshot = node.snapshot().await.unwrap();
-    // ResponseFuture writes and compactions do not change the snapshot.
+    // Later writes and compactions do not change the snapshot.
     for n in 0..200 {
-        node.put(put(&format!("k{n}"), "later"), &AuthInfo::Member)
-            .await
-            .unwrap();
+        node.put(put(&format!("k{n}"), "later")).await.unwrap();
     }
     let compaction = CompactionRequest {
         revision: 600,
@@ -133,7 +132,7 @@ async fn a_snapshot_is_of_one_moment_and_starts_a_member_that_goes_on() {
     let file = file(snapshot).await;
     node.stop().await;
     let counted = async {
-        while node.metrics().snapshots.histogram().cumulative().1 != 1 {
+        while !node.shows_metric("etcd_disk_backend_snapshot_duration_seconds_count 1") {
             tokio::task::yield_now().await;
         }
     };
@@ -163,18 +162,12 @@ async fn a_snapshot_is_of_one_moment_and_starts_a_member_that_goes_on() {
                 revision: 201,
                 ..get("k3")
             };
-            assert_eq!(node.range(past, &AuthInfo::Member).await.unwrap().count, 1);
+            assert_eq!(node.range(past).await.unwrap().count, 1);
             let asked = LeaseTimeToLiveRequest { id: 77, keys: true };
-            let lease = node
-                .lease_time_to_live(asked, &AuthInfo::Member)
-                .await
-                .unwrap();
+            let lease = node.lease_time_to_live(asked).await.unwrap();
             assert_eq!((lease.granted_ttl, lease.keys.len()), (1_000, 3));
         }
-        let written = node
-            .put(put("after", "it"), &AuthInfo::Member)
-            .await
-            .unwrap();
+        let written = node.put(put("after", "it")).await.unwrap();
         let revision = written.header.unwrap().revision;
         assert_eq!(revision, expected.2 + 1 + round);
         node.stop().await;
@@ -212,10 +205,7 @@ async fn an_empty_member_has_a_snapshot_too_and_the_log_may_live_elsewhere() {
     };
     let node = start(&restored).unwrap();
     node.ready().await;
-    let written = node
-        .put(put("first", "of all"), &AuthInfo::Member)
-        .await
-        .unwrap();
+    let written = node.put(put("first", "of all")).await.unwrap();
     assert_eq!(written.header.unwrap().revision, 2);
     node.stop().await;
 }
@@ -253,12 +243,9 @@ async fn snapshots_that_nobody_reads_do_not_hold_up_writes_and_end_with_their_st
     let node = start(&options(dir.path())).unwrap();
     node.ready().await;
     for n in 0..300 {
-        node.put(
-            put(&format!("k{n}"), &"v".repeat(20_000)),
-            &AuthInfo::Member,
-        )
-        .await
-        .unwrap();
+        node.put(put(&format!("k{n}"), &"v".repeat(20_000)))
+            .await
+            .unwrap();
     }
     let max = tenet_base::limits::SNAPSHOTS_MAX;
     let mut unread = Vec::new();
@@ -273,9 +260,7 @@ async fn snapshots_that_nobody_reads_do_not_hold_up_writes_and_end_with_their_st
         async move { file(node.snapshot().await.unwrap()).await.len() }
     });
     for n in 0..50 {
-        node.put(put(&format!("k{n}"), "on"), &AuthInfo::Member)
-            .await
-            .unwrap();
+        node.put(put(&format!("k{n}"), "on")).await.unwrap();
     }
     assert!(!waiting.is_finished());
     drop(unread.pop());

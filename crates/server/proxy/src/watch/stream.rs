@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use tenet_api::{Pulled, WatchStream};
+use tenet_api::WatchStream;
 use tenet_base::limits;
-use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
+use tenet_proto::{ApiError, Parted};
 
 use super::WatchedRanges;
 use super::create::{Spec, check};
@@ -340,8 +340,8 @@ impl WatchStream for Watches {
         &mut self,
         waker: &Waker,
         budget_bytes: usize,
-        out: &mut Vec<Bytes>,
-    ) -> Result<Pulled, ApiError> {
+        out: &mut VecDeque<Parted>,
+    ) -> Result<bool, ApiError> {
         if self.reader.is_none() {
             return Err(ApiError::InvalidAuthToken);
         }
@@ -353,26 +353,19 @@ impl WatchStream for Watches {
             }
             for response in self.responses.drain(..) {
                 left = left.saturating_sub(response.len());
-                out.push(response);
+                out.push_back(response.into());
             }
             if left == 0 {
-                return Ok(Pulled::Part);
+                return Ok(true);
             }
             if let Some((id, notice)) = self.inbox.pop() {
                 self.handle(id, notice)?;
             } else if let Some(id) = self.ready.pop_front() {
                 self.read(id);
             } else if self.inbox.wait(waker) {
-                return Ok(Pulled::All);
+                return Ok(false);
             }
         }
-    }
-
-    /// Events are never on a disk here.
-    async fn pull_waiting(mut self, budget_bytes: usize) -> Result<(Self, Vec<Bytes>), ApiError> {
-        let mut out = Vec::new();
-        self.pull(Waker::noop(), budget_bytes, &mut out)?;
-        Ok((self, out))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Runs each call according to the kind of its method: one response, a long range, a stream of
+//! Runs each call according to the kind of its method: one response, a long one, a stream of
 //! responses, or a session in which both sides stream.
 //!
 //! A new method of an existing kind needs no change here.
@@ -14,8 +14,8 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use tenet_api::{
     Answer, Backend, Budget, Call, Front, KvDeleteRange, KvPut, KvRange, KvRangeStream, KvTxn,
-    Messages, Method, Opened, RangeAnswer, RangeChunks as _, Rpc, ServerStream, Status, Unary,
-    VisitServerStream, VisitUnary, visit_server_stream, visit_unary,
+    Messages, Method, Opened, Rpc, ServerStream, Status, Unary, VisitServerStream, VisitUnary,
+    visit_server_stream, visit_unary,
 };
 use tenet_http2::{RequestBody, Responder};
 
@@ -38,7 +38,7 @@ pub(crate) async fn run<B: Backend, I: Incoming, O: Outgoing>(
 ) {
     match exchange.call.method {
         Method::KvPut => exchange.unary::<KvPut, B>(front).await,
-        Method::KvRange => exchange.range(front).await,
+        Method::KvRange => exchange.opened::<KvRange, B>(front).await,
         Method::KvTxn => exchange.opened::<KvTxn, B>(front).await,
         Method::KvDeleteRange => exchange.opened::<KvDeleteRange, B>(front).await,
         // Rare or long-lived calls are boxed, so that the future of a common call stays small.
@@ -49,34 +49,45 @@ pub(crate) async fn run<B: Backend, I: Incoming, O: Outgoing>(
     }
 }
 
-/// A unary method, other than Range, whose response can have many key-values.
+/// A unary method whose response can have many key-values.
 trait Opens: Rpc {
     fn open<B: Backend>(
-        backend: &B,
+        front: &Front<B>,
         call: &Call,
         request: Self::Request,
     ) -> impl Answer<Opened<Self::Response>>;
 }
 
-impl Opens for KvTxn {
+impl Opens for KvRange {
     #[inline]
     fn open<B: Backend>(
-        backend: &B,
+        front: &Front<B>,
         call: &Call,
         request: Self::Request,
     ) -> impl Answer<Opened<Self::Response>> {
-        backend.open_txn(call, request)
+        front.range(call, request)
+    }
+}
+
+impl Opens for KvTxn {
+    #[inline]
+    fn open<B: Backend>(
+        front: &Front<B>,
+        call: &Call,
+        request: Self::Request,
+    ) -> impl Answer<Opened<Self::Response>> {
+        front.backend().txn(call, request)
     }
 }
 
 impl Opens for KvDeleteRange {
     #[inline]
     fn open<B: Backend>(
-        backend: &B,
+        front: &Front<B>,
         call: &Call,
         request: Self::Request,
     ) -> impl Answer<Opened<Self::Response>> {
-        backend.open_delete_range(call, request)
+        front.backend().delete_range(call, request)
     }
 }
 
@@ -135,36 +146,16 @@ impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
             return;
         };
         let opened = {
-            let work = pin!(M::open(front.backend(), &self.call, request));
+            let work = pin!(M::open(front, &self.call, request));
             race(&mut self.outbound, self.call.deadline, work).await
         };
         let answer = match opened.flatten() {
             Ok(Opened::Whole(response)) => {
                 Either::Left(self.answer::<M>(front.budget(), Ok(response)))
             }
-            Ok(Opened::Long(header, pieces)) => {
-                Either::Right(Box::pin(self.answer_pieces(front.budget(), header, pieces)))
-            }
-            Err(status) => return self.fail(&status),
-        };
-        answer.await;
-    }
-
-    async fn range<B: Backend>(&mut self, front: &Front<B>) {
-        let Some(request) = self.receive::<KvRange, B>(front).await else {
-            return;
-        };
-        let opened = {
-            let work = pin!(front.open_range(&self.call, request));
-            race(&mut self.outbound, self.call.deadline, work).await
-        };
-        let answer = match opened.flatten() {
-            Ok(RangeAnswer::Whole(response)) => {
-                Either::Left(self.answer::<KvRange>(front.budget(), Ok(response)))
-            }
             // Boxed, so that the future of a common call stays small.
-            Ok(RangeAnswer::Long(response)) => {
-                Either::Right(Box::pin(self.answer_long(front.budget(), response)))
+            Ok(Opened::Long(long)) => {
+                Either::Right(Box::pin(self.answer_long(front.budget(), *long)))
             }
             Err(status) => return self.fail(&status),
         };

@@ -19,9 +19,9 @@ use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, k
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
-use tenet_api::{Budget, LongRange, Pieces, Status};
+use tenet_api::{Budget, LongResponse, Method, Pieces, Status};
 use tenet_base::limits::{RANGE_PIECE_BYTES, READ_BYTES_MAX};
-use tenet_proto::etcdserverpb::{RangeResponse, ResponseHeader};
+use tenet_proto::etcdserverpb::RangeResponse;
 use tokio::time::{Sleep, sleep_until};
 
 /// The number of `range_response` in `RangeStreamResponse`.
@@ -56,15 +56,15 @@ impl Parts {
         }
     }
 
-    fn new(without_kvs: &RangeResponse, kvs_bytes: u64, wrapping: Wrapping) -> Parts {
+    fn new(frame: &RangeResponse, kvs_bytes: u64, wrapping: Wrapping) -> Parts {
         let header = RangeResponse {
-            header: without_kvs.header,
+            header: frame.header,
             ..RangeResponse::default()
         };
         let behind = RangeResponse {
             header: None,
             kvs: Vec::new(),
-            ..without_kvs.clone()
+            ..frame.clone()
         };
         let range_len = (header.encoded_len() + behind.encoded_len()) as u64 + kvs_bytes;
         let mut head = BytesMut::new();
@@ -102,42 +102,29 @@ impl Sending<'_> {
 }
 
 impl<I: Incoming, O: Outgoing> Exchange<'_, I, O> {
-    /// Ends a Range with a long response.
-    pub(super) async fn answer_long<L: LongRange>(&mut self, budget: &Budget, mut answer: L) {
-        let described = || Some((answer.without_kvs().count, answer.len_bytes() as i64));
+    /// Ends a unary call with a long response.
+    pub(super) async fn answer_long(&mut self, budget: &Budget, mut long: LongResponse) {
+        let parts = Parts::new(&long.frame, long.pieces.len_bytes(), Wrapping::Alone);
+        // The slow log has the size of the key-values for a range, else that of the message.
+        let bytes = match self.call.method {
+            Method::KvRange => long.pieces.len_bytes(),
+            _ => parts.len,
+        };
+        let described = || Some((long.frame.count, bytes as i64));
         self.record.log_if_slow(&self.call, described);
-        self.record.response(answer.without_kvs());
-        let parts = Parts::new(answer.without_kvs(), answer.len_bytes(), Wrapping::Alone);
-        let sent = self.send_pieces(budget, parts, &mut answer).await;
-        self.finish_unary(&sent.err().unwrap_or(Status::OK));
-    }
-
-    /// Ends another unary call with a long response.
-    pub(super) async fn answer_pieces(
-        &mut self,
-        budget: &Budget,
-        header: Option<ResponseHeader>,
-        mut pieces: Box<dyn Pieces>,
-    ) {
-        self.record
-            .log_if_slow(&self.call, || Some((0, pieces.len_bytes() as i64)));
-        // The header is the first field of every response.
-        self.record.response(&RangeResponse {
-            header,
-            ..RangeResponse::default()
-        });
-        let sent = self.send_message(budget, &mut *pieces).await;
+        self.record.response(&long.frame);
+        let sent = self.send_pieces(budget, parts, &mut *long.pieces).await;
         self.finish_unary(&sent.err().unwrap_or(Status::OK));
     }
 
     /// Sends a chunk of a RangeStream. If this fails, the call must end with the returned status.
-    pub(super) async fn send_chunk<L: LongRange>(
+    pub(super) async fn send_chunk(
         &mut self,
         budget: &Budget,
-        mut chunk: L,
+        mut chunk: LongResponse,
     ) -> Result<(), Status> {
-        let parts = Parts::new(chunk.without_kvs(), chunk.len_bytes(), Wrapping::Streamed);
-        self.send_pieces(budget, parts, &mut chunk).await
+        let parts = Parts::new(&chunk.frame, chunk.pieces.len_bytes(), Wrapping::Streamed);
+        self.send_pieces(budget, parts, &mut *chunk.pieces).await
     }
 
     /// The same for a message that has nothing but its pieces.

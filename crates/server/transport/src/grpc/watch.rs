@@ -9,9 +9,7 @@ use super::outbox::Outbox;
 use super::sides::{Incoming, Outgoing};
 use std::collections::VecDeque;
 use std::task::{Context, Poll};
-use tenet_api::{
-    AuditedWatches, Backend, Call, Front, Method, PolledWatches, Record, Status, WatchStream,
-};
+use tenet_api::{AuditedWatches, Backend, Call, Front, Method, Record, Status, WatchStream};
 use tenet_base::limits;
 use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::WatchRequest;
@@ -22,7 +20,7 @@ pub(super) async fn watch<B: Backend, I: Incoming, O: Outgoing>(
     exchange: &mut Exchange<'_, I, O>,
 ) {
     let open = |call: &Call, record: &Record<'_>| Watches {
-        stream: PolledWatches::new(front.backend().watch(call)),
+        stream: front.backend().watch(call),
         audited: record.audit_watches(call, front.backend()),
         ready: VecDeque::new(),
         pulled_bytes: 0,
@@ -31,7 +29,7 @@ pub(super) async fn watch<B: Backend, I: Incoming, O: Outgoing>(
 }
 
 struct Watches<S> {
-    stream: PolledWatches<S>,
+    stream: S,
     audited: Option<AuditedWatches>,
     /// Responses that wait for room in the outbox.
     ready: VecDeque<Parted>,
@@ -86,7 +84,7 @@ impl<S: WatchStream> Session for Watches<S> {
             self.stream.set_frugal(out.is_frugal);
             more = match self
                 .stream
-                .pull_parted(cx, limits::STREAM_TURN_BYTES, &mut self.ready)
+                .pull(cx.waker(), limits::STREAM_TURN_BYTES, &mut self.ready)
             {
                 Ok(more) => more,
                 Err(error) => return Poll::Ready(error.into()),
@@ -110,7 +108,6 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use std::task::Waker;
-    use tenet_api::Pulled;
     use tenet_proto::ApiError;
 
     /// A stream with one response of this size.
@@ -123,23 +120,24 @@ mod tests {
 
         fn request(&mut self, _: WatchRequest) {}
 
-        fn pull(&mut self, _: &Waker, _: usize, out: &mut Vec<Bytes>) -> Result<Pulled, ApiError> {
+        fn pull(
+            &mut self,
+            _: &Waker,
+            _: usize,
+            out: &mut VecDeque<Parted>,
+        ) -> Result<bool, ApiError> {
             let response = vec![0_u8; std::mem::take(&mut self.0)];
             if !response.is_empty() {
-                out.push(Bytes::from(response));
+                out.push_back(Bytes::from(response).into());
             }
-            Ok(Pulled::All)
-        }
-
-        async fn pull_waiting(self, _: usize) -> Result<(Self, Vec<Bytes>), ApiError> {
-            Ok((self, Vec::new()))
+            Ok(false)
         }
     }
 
     fn poll(response_bytes: usize) -> Poll<Status> {
         let mut watches = Watches {
             audited: None,
-            stream: PolledWatches::new(Once(response_bytes)),
+            stream: Once(response_bytes),
             ready: VecDeque::new(),
             pulled_bytes: 0,
         };

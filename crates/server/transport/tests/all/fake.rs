@@ -3,7 +3,7 @@
 //! Puts can be delayed, the leader can be removed, and alarms can be raised.
 
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Waker;
@@ -12,14 +12,14 @@ use tenet_api::metrics::Page;
 use tenet_api::policy::Rights;
 use tenet_api::{
     Answer, AuthService, Backend, BrowseService, Call, ClusterService, Fallback, KvService,
-    LeaseService, LongRange, MaintenanceService, Messages, OverviewService, Pulled, RangeAnswer,
-    RangeChunks, Status, WatchStream,
+    LeaseService, LongResponse, MaintenanceService, Messages, Opened, OverviewService, Status,
+    WatchStream,
 };
 use tenet_base::ids::MemberId;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::ResponseHeader;
 use tenet_proto::mvccpb::KeyValue;
-use tenet_proto::{ApiError, Code, Versions};
+use tenet_proto::{ApiError, Code, Parted, Versions};
 
 /// The backend.
 #[derive(Clone, Default)]
@@ -222,32 +222,30 @@ impl WatchStream for FakeWatches {
         &mut self,
         waker: &Waker,
         _budget_bytes: usize,
-        out: &mut Vec<Bytes>,
-    ) -> Result<Pulled, ApiError> {
+        out: &mut VecDeque<Parted>,
+    ) -> Result<bool, ApiError> {
         if self.ready.is_empty() {
             self.woken = Some(waker.clone());
-            return Ok(Pulled::All);
+            return Ok(false);
         }
         // Every third response has to be awaited.
         self.pulls += 1;
         if self.pulls.is_multiple_of(3) {
-            return Ok(Pulled::Cold);
+            let waker = waker.clone();
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_micros(50)).await;
+                waker.wake();
+            });
+            return Ok(false);
         }
-        out.push(self.ready.remove(0));
-        Ok(Pulled::Part)
-    }
-
-    async fn pull_waiting(mut self, _budget_bytes: usize) -> Result<(Self, Vec<Bytes>), ApiError> {
-        tokio::time::sleep(Duration::from_micros(50)).await;
-        let out = vec![self.ready.remove(0)];
-        Ok((self, out))
+        out.push_back(self.ready.remove(0).into());
+        Ok(true)
     }
 }
 
 /// A long response with one key-value in each piece. Each read yields once, as if it waited for the
 /// disk.
 pub(crate) struct FakeLong {
-    without_kvs: pb::RangeResponse,
     kvs_bytes: u64,
     kvs: std::vec::IntoIter<KeyValue>,
     /// The number of pieces that can still be read.
@@ -255,14 +253,14 @@ pub(crate) struct FakeLong {
 }
 
 impl FakeLong {
-    fn new(mut whole: pb::RangeResponse, readable: usize) -> FakeLong {
-        let kvs = std::mem::take(&mut whole.kvs);
-        FakeLong {
+    fn response(mut frame: pb::RangeResponse, readable: usize) -> LongResponse {
+        let kvs = std::mem::take(&mut frame.kvs);
+        let pieces = Box::new(FakeLong {
             kvs_bytes: kvs.iter().map(|kv| as_field(kv).len() as u64).sum(),
-            without_kvs: whole,
             kvs: kvs.into_iter(),
             readable,
-        }
+        });
+        LongResponse { frame, pieces }
     }
 }
 
@@ -273,12 +271,6 @@ fn as_field(kv: &KeyValue) -> Bytes {
         ..Default::default()
     };
     prost::Message::encode_to_vec(&alone).into()
-}
-
-impl LongRange for FakeLong {
-    fn without_kvs(&self) -> &pb::RangeResponse {
-        &self.without_kvs
-    }
 }
 
 impl tenet_api::Pieces for FakeLong {
@@ -312,10 +304,8 @@ pub(crate) struct FakeChunks {
     readable: usize,
 }
 
-impl RangeChunks for FakeChunks {
-    type Range = FakeLong;
-
-    async fn next(&mut self) -> Option<Result<FakeLong, Status>> {
+impl Messages<LongResponse> for FakeChunks {
+    async fn next(&mut self) -> Option<Result<LongResponse, Status>> {
         let answer = match self.kvs.next() {
             Some(kv) => pb::RangeResponse {
                 kvs: vec![kv],
@@ -325,7 +315,7 @@ impl RangeChunks for FakeChunks {
         };
         let readable = usize::from(self.readable > 0);
         self.readable = self.readable.saturating_sub(1);
-        Some(Ok(FakeLong::new(answer, readable)))
+        Some(Ok(FakeLong::response(answer, readable)))
     }
 }
 
@@ -336,11 +326,18 @@ impl KvService for Fake {
         &self,
         _: &Call,
         request: pb::RangeRequest,
-    ) -> Result<pb::RangeResponse, Status> {
+    ) -> Result<Opened<pb::RangeResponse>, Status> {
         if !request.serializable && self.leader().is_none() {
             return Err(ApiError::Timeout.into());
         }
-        Ok(self.find(&request)?)
+        let whole = self.find(&request)?;
+        if request.range_end.is_empty() || prost::Message::encoded_len(&whole) <= LONG_BYTES {
+            return Ok(Opened::Whole(whole));
+        }
+        Ok(Opened::Long(Box::new(FakeLong::response(
+            whole,
+            self.readable(),
+        ))))
     }
 
     fn put(&self, _: &Call, request: pb::PutRequest) -> impl Answer<pb::PutResponse> {
@@ -364,21 +361,21 @@ impl KvService for Fake {
         &self,
         _: &Call,
         request: pb::DeleteRangeRequest,
-    ) -> Result<pb::DeleteRangeResponse, Status> {
+    ) -> Result<Opened<pb::DeleteRangeResponse>, Status> {
         let gone = lock(&self.0.keys).remove(&request.key);
-        Ok(pb::DeleteRangeResponse {
+        Ok(Opened::Whole(pb::DeleteRangeResponse {
             header: self.header(1),
             deleted: gone.is_some().into(),
             prev_kvs: Vec::new(),
-        })
+        }))
     }
 
-    async fn txn(&self, _: &Call, _: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
-        Ok(pb::TxnResponse {
+    async fn txn(&self, _: &Call, _: pb::TxnRequest) -> Result<Opened<pb::TxnResponse>, Status> {
+        Ok(Opened::Whole(pb::TxnResponse {
             header: self.header(1),
             succeeded: true,
             responses: Vec::new(),
-        })
+        }))
     }
 
     async fn compact(
@@ -444,22 +441,8 @@ impl BrowseService for Fake {}
 impl OverviewService for Fake {}
 
 impl Backend for Fake {
-    type LongRange = FakeLong;
     type Chunks = FakeChunks;
     type Watches = FakeWatches;
-
-    async fn open_range(
-        &self,
-        call: &Call,
-        request: pb::RangeRequest,
-    ) -> Result<RangeAnswer<FakeLong>, Status> {
-        let one = request.range_end.is_empty();
-        let whole = self.range(call, request).await?;
-        if one || prost::Message::encoded_len(&whole) <= LONG_BYTES {
-            return Ok(RangeAnswer::Whole(whole));
-        }
-        Ok(RangeAnswer::Long(FakeLong::new(whole, self.readable())))
-    }
 
     fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         lock(&self.0.prefetched).extend(keys.map(<[u8]>::to_vec));

@@ -6,20 +6,18 @@
 use super::Cluster;
 use crate::history::{answer_of, everything, kv_of, next_request, range_of, watch_response_of};
 use crate::history::{watch_request, write_of};
-use crate::member::{ClientResult, SimMember};
+use crate::member::{ClientResult, SimMember, pull_whole};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::task::Waker;
-use tenet_base::{LeaseId, Rng as _};
+use tenet_base::{LeaseId, Rng as _, limits};
 use tenet_check::history::{
     self as h, Answer, Line, Operation, RangeAnswer, Refusal, Request, Watch,
 };
-use tenet_member::{AuthInfo, Pulled, Renewal, WatchSession, Witness};
+use tenet_member::{AuthInfo, Forwarding, OnNewLeader, Pulled, Renewals, WatchSession, Witness};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchProgressRequest, WatchRequest, WatchResponse};
 use tenet_proto::prost::Message as _;
-use tenet_store::ReadMode;
 
 /// First id of requests of the operator, whose results are ignored.
 pub(super) const OPERATOR: u64 = 1 << 40;
@@ -57,13 +55,26 @@ struct Pending {
     /// The position of the member.
     at: usize,
     operation: Operation,
-    /// For a renewal: whether leadership was confirmed.
-    confirmed: bool,
-    /// For a renewal: the follower that has forwarded it.
+    renewing: Option<Renewing>,
+}
+
+/// The state of a renewal.
+#[derive(Debug)]
+struct Renewing {
+    renewal: Renewals,
+    forwarding: Forwarding,
+    /// When it is forwarded again, if the leader could not be reached.
+    retry_ms: Option<u64>,
+    /// The follower that has forwarded it.
     witness: Option<Witness>,
 }
 
 impl Clients {
+    fn wait(&mut self, mut pending: Pending, renewing: Renewing) {
+        pending.renewing = Some(renewing);
+        self.pending.insert(pending.operation.id, pending);
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.pending.is_empty()
     }
@@ -193,11 +204,10 @@ impl Cluster {
         let Some(member) = self.nodes[at].member.as_mut() else {
             return;
         };
-        let mut pending = Pending {
+        let pending = Pending {
             at,
             operation: operation.clone(),
-            confirmed: false,
-            witness: None,
+            renewing: None,
         };
         match &operation.request {
             Request::Range(range) if range.serializable => {
@@ -208,18 +218,17 @@ impl Cluster {
                 return;
             }
             Request::KeepAlive(name) => {
-                // A follower forwards the renewal to the leader, or waits until it leads.
-                let progress = member.frontend().progress();
-                let (leader, term) = (progress.leader(), progress.term());
-                let to = self.nodes.iter().position(|node| Some(node.id) == leader);
-                let to = to.unwrap_or(at);
-                if self.network.reach(at, to) {
-                    let member = self.nodes[at].id;
-                    pending.witness = (to != at).then_some(Witness { member, term });
-                    pending.at = to;
-                    self.renew(id, LeaseId(name.lease), pending);
-                }
-                return;
+                let renewing = Renewing {
+                    renewal: Renewals::new(&[LeaseId(name.lease)]),
+                    forwarding: Forwarding {
+                        local: self.nodes[at].id,
+                        on_new_leader: OnNewLeader::Repeat,
+                        deadline_ms: self.now + limits::REQUEST_TIMEOUT_BASE_MS,
+                    },
+                    retry_ms: None,
+                    witness: None,
+                };
+                return self.forward(pending, renewing);
             }
             Request::Range(_) => member.ask_read(id),
             request => match member.write(id, write_of(request)) {
@@ -232,30 +241,52 @@ impl Cluster {
         self.collect(at);
     }
 
-    /// Sends a renewal to the current or a former leader. One without a response is not recorded.
-    fn renew(&mut self, id: u64, lease: LeaseId, mut pending: Pending) {
-        let at = pending.at;
-        let node = &mut self.nodes[at];
+    /// Takes a renewal to the leader. A member that knows no other leader waits until it leads.
+    fn forward(&mut self, mut pending: Pending, mut renewing: Renewing) {
+        let member = self.nodes[pending.at].member.as_ref().expect("it runs");
+        let (progress, forwarding) = (member.frontend().progress(), renewing.forwarding);
+        let (leader, term) = (forwarding.target(progress.leader()), progress.term());
+        let to = self.nodes.iter().position(|node| Some(node.id) == leader);
+        if let Some(to) = to {
+            if !self.network.reach(pending.at, to) || self.nodes[to].member.is_none() {
+                if let Ok(pause_ms) = forwarding.pause_ms(None, self.now) {
+                    renewing.retry_ms = Some(self.now + pause_ms);
+                    self.clients.wait(pending, renewing);
+                }
+                return;
+            }
+            let member = forwarding.local;
+            (pending.at, renewing.witness) = (to, Some(Witness { member, term }));
+        }
+        renewing.retry_ms = None;
+        self.renew(pending, renewing);
+    }
+
+    /// Forwards the renewals again whose pause is over.
+    pub(super) fn forward_again(&mut self) {
+        let now = self.now;
+        let is_due = |renewing: &Renewing| renewing.retry_ms.is_some_and(|ms| ms <= now);
+        let due = (self.clients.pending).extract_if(.., |_, pending| {
+            pending.renewing.as_ref().is_some_and(is_due)
+        });
+        for (_, mut pending) in Vec::from_iter(due) {
+            let renewing = pending.renewing.take().expect("it is due");
+            self.forward(pending, renewing);
+        }
+    }
+
+    /// Attempts a renewal on the current or a former leader. One without a response is not recorded.
+    fn renew(&mut self, mut pending: Pending, mut renewing: Renewing) {
+        let node = &mut self.nodes[pending.at];
         let awake = node.paused_until <= self.now;
         let Some(member) = node.member.as_mut().filter(|_| awake) else {
             return;
         };
-        let now_ms = self.now - node.started_at;
-        let ttl = match member.renew_at(id, lease, now_ms, pending.confirmed) {
-            Renewal::Renewed(ttl) => ttl,
-            Renewal::NotFound => 0,
-            Renewal::Refused(_) => return,
-            Renewal::Waits { .. } => {
-                pending.confirmed = false;
-                self.clients.pending.insert(id, pending);
-                return;
-            }
-            Renewal::Unsure => {
-                pending.confirmed = true;
-                member.read_lease(id, lease, pending.witness);
-                self.clients.pending.insert(id, pending);
-                return;
-            }
+        let (id, now_ms) = (pending.operation.id, self.now - node.started_at);
+        let ttl = match member.renew_at(id, &mut renewing.renewal, now_ms, renewing.witness) {
+            Ok(Some(ttl)) => ttl,
+            Ok(None) => return self.clients.wait(pending, renewing),
+            Err(_) => return,
         };
         let answer = h::LeaseAnswer {
             ttl,
@@ -288,11 +319,11 @@ impl Cluster {
         result: Result<Option<tenet_state::Response>, ApiError>,
     ) {
         let pending = self.clients.pending.remove(&id);
-        let pending = pending.expect("a request completes once");
-        if let Request::KeepAlive(name) = &pending.operation.request {
+        let mut pending = pending.expect("a request completes once");
+        if let Some(renewing) = pending.renewing.take() {
             // The lessor has completed the waiter: retry.
             if result.is_ok() {
-                self.renew(id, LeaseId(name.lease), pending);
+                self.renew(pending, renewing);
             }
             return;
         }
@@ -332,13 +363,13 @@ impl Cluster {
     }
 
     /// Runs a read on the newest view, which the member has confirmed.
-    fn read(&self, at: usize, op: &mut Operation) {
-        let member = self.nodes[at].member.as_ref();
-        let frontend = member.expect("it has just answered").frontend();
+    fn read(&mut self, at: usize, op: &mut Operation) {
+        let member = self.nodes[at].member.as_mut();
+        let member = member.expect("it has just answered");
         let Request::Range(range) = &op.request else {
             panic!("unexpected read result for {:?}", op.request);
         };
-        let found = match frontend.range(&range_of(range), &AuthInfo::Member) {
+        let found = match member.range(&range_of(range)) {
             Ok(found) => found,
             Err(error) => {
                 let refusal = match ApiError::from(error) {
@@ -443,9 +474,7 @@ impl Cluster {
     fn pull(&mut self, which: usize, budget: usize) -> Pulled {
         let mut out: Vec<Bytes> = Vec::new();
         let following = &mut self.clients.following[which];
-        let pulled = following
-            .session
-            .pull(Waker::noop(), budget, ReadMode::Blocking, &mut out);
+        let pulled = pull_whole(&mut following.session, budget, &mut out);
         let mut ended = false;
         for response in out {
             let at = self.ns();

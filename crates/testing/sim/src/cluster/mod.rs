@@ -322,6 +322,7 @@ impl Cluster {
                 member.tick_at(self.now - node.started_at);
             }
         }
+        self.forward_again();
     }
 
     fn some_running(&mut self) -> Option<usize> {

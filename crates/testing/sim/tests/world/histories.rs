@@ -5,7 +5,6 @@
 use crate::scene::{new_disk, options};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::task::Waker;
 use tenet_base::Rng as _;
 use tenet_base::world::SplitMix64;
 use tenet_check::history::{self as h, Answer, History, Line, Operation, Refusal, Watch};
@@ -15,8 +14,7 @@ use tenet_proto::etcdserverpb::WatchResponse;
 use tenet_proto::prost::Message as _;
 use tenet_sim::disk::{SimDisk, Survival};
 use tenet_sim::history::{answer_of, next_request, watch_request, watch_response_of, write_of};
-use tenet_sim::member::{ClientResults, SimMember};
-use tenet_store::ReadMode;
+use tenet_sim::member::{ClientResults, SimMember, pull_whole};
 
 const LIVES: u64 = 5;
 const WRITES: u64 = 40;
@@ -134,7 +132,7 @@ impl World {
     fn pull(&mut self, which: usize, budget: usize) -> Pulled {
         let mut out: Vec<Bytes> = Vec::new();
         let session = &mut self.watchers[which].1;
-        let pulled = session.pull(Waker::noop(), budget, ReadMode::Blocking, &mut out);
+        let pulled = pull_whole(session, budget, &mut out);
         let mut ended = false;
         for response in out {
             self.now += 1;

@@ -9,7 +9,7 @@ use crate::scene::{new_disk, options};
 use std::collections::BTreeMap;
 use tenet_base::world::SplitMix64;
 use tenet_base::{LeaseId, Rng, limits};
-use tenet_member::{Renewal, Write};
+use tenet_member::Write;
 use tenet_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest};
 use tenet_proto::prost::Message as _;
 use tenet_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message, MessageType};
@@ -190,7 +190,13 @@ impl World {
         for attempt in 0..3 {
             self.requests += 1;
             match self.member.renew(self.requests, LeaseId(id)) {
-                Renewal::Renewed(ttl_s) => {
+                Ok(Some(0)) => {
+                    // If the lease should still exist, the check will fail.
+                    self.check();
+                    self.promises.remove(&id);
+                    return;
+                }
+                Ok(Some(ttl_s)) => {
                     let now_ms = self.now_ms;
                     let promise = self.promises.get_mut(&id).expect("chosen from them");
                     assert_eq!(ttl_s as u64 * 1_000, promise.ttl_ms);
@@ -204,13 +210,7 @@ impl World {
                     }
                     return;
                 }
-                Renewal::NotFound => {
-                    // If the lease should still exist, the check will fail.
-                    self.check();
-                    self.promises.remove(&id);
-                    return;
-                }
-                Renewal::Waits { .. } => {
+                Ok(None) => {
                     self.resets += 1;
                     self.promises.get_mut(&id).expect("chosen from them").open = true;
                     if self.rng.below(4) == 0 {

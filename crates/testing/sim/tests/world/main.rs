@@ -16,3 +16,4 @@ mod restart;
 mod rot;
 mod scene;
 mod watches;
+mod writes;

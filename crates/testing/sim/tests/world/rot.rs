@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use tenet_base::Rng as _;
 use tenet_base::disk::{DiskView as _, FilePath};
 use tenet_base::world::SplitMix64;
-use tenet_member::{AuthInfo, Write};
+use tenet_member::Write;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -34,9 +34,8 @@ fn everything() -> RangeRequest {
     }
 }
 
-fn range(member: &SimMember, request: &RangeRequest) -> Result<Vec<KeyValue>, ReadFailure> {
-    let range = member.frontend().range(request, &AuthInfo::Member);
-    range.map(|response| response.kvs)
+fn range(member: &mut SimMember, request: &RangeRequest) -> Result<Vec<KeyValue>, ReadFailure> {
+    member.range(request).map(|response| response.kvs)
 }
 
 impl Scene {
@@ -58,7 +57,7 @@ impl Scene {
         member.settle(&mut disk, &mut rng);
         let scene = Scene {
             is: Fingerprint::of(member.state()),
-            kvs: range(&member, &everything()).expect("readable"),
+            kvs: range(&mut member, &everything()).expect("readable"),
             disk: disk.clone(),
         };
         assert!(scene.kvs.len() > 4);
@@ -134,7 +133,7 @@ fn no_bit_that_flips_while_the_member_is_down_is_accepted() {
                     continue;
                 }
             };
-            match range(&member, &everything()) {
+            match range(&mut member, &everything()) {
                 Ok(kvs) => assert!(kvs == scene.kvs, "{file} {offset} is accepted"),
                 Err(ReadFailure::Store(error)) => {
                     let error = error.to_string();
@@ -192,13 +191,13 @@ fn what_rots_while_the_member_runs_is_found_refused_or_repaired() {
                 // All data is readable, also after the next start.
                 assert!(!member.state().has_alarm(AlarmType::Corrupt));
                 disk.end_process(&mut rng);
-                let member = start(&mut disk).expect("it was written anew");
+                let mut member = start(&mut disk).expect("it was written anew");
                 assert_eq!(Fingerprint::of(member.state()), scene.is, "{file} {offset}");
-                assert_eq!(range(&member, &everything()), Ok(scene.kvs.clone()));
+                assert_eq!(range(&mut member, &everything()), Ok(scene.kvs.clone()));
                 seen.repaired += 1;
                 continue;
             }
-            refused += check_refused(&scene, &member, &file);
+            refused += check_refused(&scene, &mut member, &file);
         }
     }
     println!("flipped while the member runs: {seen:#?}, {refused} values refused");
@@ -207,7 +206,7 @@ fn what_rots_while_the_member_runs_is_found_refused_or_repaired() {
 
 /// Checks that reads fail exactly for the damaged values, and that the alarm is raised if any of
 /// them can be read.
-fn check_refused(scene: &Scene, member: &SimMember, file: &FilePath) -> usize {
+fn check_refused(scene: &Scene, member: &mut SimMember, file: &FilePath) -> usize {
     let lost: Vec<i64> = member.scrubbed().1[0]
         .records
         .iter()
@@ -274,13 +273,22 @@ fn damaged() -> (SimDisk, SimMember) {
     (disk, member)
 }
 
-fn value_of(member: &SimMember, key: &str) -> Option<Bytes> {
+fn value_of(member: &mut SimMember, key: &str) -> Option<Bytes> {
     let one = RangeRequest {
         key: key.to_owned().into(),
         ..RangeRequest::default()
     };
     let kvs = range(member, &one).ok()?;
     Some(kvs.into_iter().next()?.value)
+}
+
+#[test]
+fn a_read_of_a_lost_value_raises_the_alarm() {
+    let (mut disk, mut member) = damaged();
+    assert!(!member.state().has_alarm(AlarmType::Corrupt));
+    assert_eq!(value_of(&mut member, "lost"), None);
+    member.settle(&mut disk, &mut SplitMix64::new(3));
+    assert!(member.state().has_alarm(AlarmType::Corrupt));
 }
 
 #[test]
@@ -311,9 +319,17 @@ fn an_entry_that_needs_a_lost_value_is_not_passed_and_ends_no_process() {
         Write::Txn(compares_value),
         Write::Txn(keeps_value_inside),
     ] {
-        let (mut disk, mut member) = damaged();
         let mut rng = SplitMix64::new(3);
-        member.write(61, write).expect("it is not known yet");
+        // The member that has lost the value keeps the write out of the log.
+        let (mut disk, mut member) = damaged();
+        assert_eq!(member.write(61, write.clone()), Err(ApiError::Corrupt));
+        member.settle(&mut disk, &mut rng);
+        assert!(member.state().has_alarm(AlarmType::Corrupt) && member.stuck().is_none());
+
+        let (mut disk, mut member) = damaged();
+        member
+            .write_unchecked(61, write)
+            .expect("it is not known yet");
         member.settle(&mut disk, &mut rng);
         for _ in 0..2 {
             assert_eq!(member.ended(), None);
@@ -322,9 +338,9 @@ fn an_entry_that_needs_a_lost_value_is_not_passed_and_ends_no_process() {
                     .stuck()
                     .is_some_and(|why| why.contains("cannot be read"))
             );
-            assert_eq!(value_of(&member, "lost"), None);
+            assert_eq!(value_of(&mut member, "lost"), None);
             assert_eq!(
-                value_of(&member, "other").as_deref(),
+                value_of(&mut member, "other").as_deref(),
                 Some(&b"the value of other"[..])
             );
             let put = Write::Put(PutRequest {

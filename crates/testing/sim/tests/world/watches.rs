@@ -4,7 +4,6 @@
 use crate::scene::{new_disk, options};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::task::Waker;
 use tenet_base::Rng as _;
 use tenet_base::world::SplitMix64;
 use tenet_member::{AuthInfo, Pulled, WatchSession};
@@ -14,9 +13,8 @@ use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::mvccpb::event::EventType;
 use tenet_proto::prost::Message as _;
 use tenet_sim::disk::Survival;
-use tenet_sim::member::{ClientResults, SimMember};
+use tenet_sim::member::{ClientResults, SimMember, pull_whole};
 use tenet_sim::workload::next_write;
-use tenet_store::ReadMode;
 
 /// The events of a watch of all keys.
 #[derive(Default)]
@@ -47,7 +45,7 @@ impl Told {
     /// Reads some events. Also returns whether the watch is still open.
     fn pull(&mut self, session: &mut WatchSession, budget: usize) -> (Pulled, bool) {
         let mut out = Vec::new();
-        let pulled = session.pull(Waker::noop(), budget, ReadMode::Blocking, &mut out);
+        let pulled = pull_whole(session, budget, &mut out);
         for response in out {
             let response = WatchResponse::decode(&response[..]).unwrap();
             if response.canceled {

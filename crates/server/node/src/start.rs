@@ -3,14 +3,13 @@
 //! The two steps are apart, so that the caller can still give up when it has seen what the start
 //! would do. Until the second, nothing but a takeover has changed the directory.
 
-use super::{ETCD_CLUSTER_VERSION, Inner, Node};
-use crate::auth::Denials;
+use crate::leases::LISTINGS_MAX;
+use crate::node::{ETCD_CLUSTER_VERSION, Node, Parts};
 use crate::options::Options;
 use crate::reads::{ColdReads, KeptViews};
-use crate::snapshot::SnapshotPermits;
 use parking_lot::Mutex;
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenet_base::{Clock as _, limits};
 use tenet_datadir::{DataDir, StartError};
@@ -18,6 +17,7 @@ use tenet_disk::{Pacer, RealDisk, Roots};
 use tenet_member::{Booted, Identity, LagLimits, Limits, WatchOptions};
 use tenet_runtime::{Actors, Metrics, SystemClock, TaskWaiter, Threads};
 use tenet_state::Member;
+use tokio::sync::Semaphore;
 
 /// Opens or creates the data directory of a member and starts its threads. Within a Tokio runtime,
 /// that runtime completes the writes, and must run as long as the member does.
@@ -30,7 +30,7 @@ pub fn start(options: &Options) -> Result<Node, StartError> {
 
 /// A member whose data directory is locked and read.
 #[derive(Debug)]
-pub struct Opened<'a> {
+pub struct Locked<'a> {
     options: &'a Options,
     directory: DataDir,
     metrics: Arc<Metrics>,
@@ -43,7 +43,7 @@ pub struct Opened<'a> {
 ///
 /// # Errors
 /// See [`StartError`].
-pub fn open(options: &Options) -> Result<Opened<'_>, StartError> {
+pub fn open(options: &Options) -> Result<Locked<'_>, StartError> {
     let directory = DataDir::lock(Roots {
         data_dir: options.data_dir.clone(),
         wal_dir: options.wal_dir.clone(),
@@ -52,7 +52,7 @@ pub fn open(options: &Options) -> Result<Opened<'_>, StartError> {
     let pacer = Pacer::default();
     let mut disk = new_disk(options, directory.roots(), &metrics).paced_by(pacer.clone());
     let booted = directory.read(&mut disk, &member_options(options, &pacer))?;
-    Ok(Opened {
+    Ok(Locked {
         options,
         directory,
         metrics,
@@ -67,7 +67,7 @@ fn new_disk(options: &Options, roots: &Roots, metrics: &Metrics) -> RealDisk {
     RealDisk::new(roots.clone(), Arc::clone(&metrics.disk), sync)
 }
 
-impl Opened<'_> {
+impl Locked<'_> {
     /// The ids of the member and its cluster.
     #[must_use]
     pub fn identity(&self) -> Identity {
@@ -115,14 +115,18 @@ impl Opened<'_> {
             given => given,
         };
         let kept_views = KeptViews::new(booted.frontend.views().clone(), quota_bytes_shown);
-        Ok(Node(Arc::new(Inner {
+        Ok(Node(Arc::new(Parts {
             frontend: booted.frontend,
             watches: booted.watches,
             lessor: booted.lessor,
             tokens: booted.tokens,
-            denials: Denials::default(),
+            denials: AtomicU64::new(0),
+            reports_damage: AtomicBool::new(false),
+            timeline: Mutex::default(),
+            auth: Arc::clone(&options.authenticator),
+            listings: Semaphore::new(LISTINGS_MAX),
             threads,
-            transport: OnceLock::new(),
+            peers: OnceLock::new(),
             cold_reads: ColdReads::new(limits::COLD_READS_MAX),
             browsing: ColdReads::new(limits::BROWSE_STEPS_MAX),
             kept_views,
@@ -136,7 +140,7 @@ impl Opened<'_> {
             election_timeout: Duration::from_millis(options.election_ms),
             is_newcomer: booted.is_newcomer,
             held_back: Mutex::default(),
-            snapshot_permits: SnapshotPermits::new(),
+            snapshots: Arc::new(Semaphore::new(limits::SNAPSHOTS_MAX)),
         })))
     }
 }
