@@ -321,7 +321,6 @@ impl<W: Waiter> Applier<W> {
         self.schedule.waits_for_space = false;
         self.state.set_free_bytes(report.free_bytes);
         self.state.set_hurry(self.hurries());
-        self.alarms.damaged |= self.progress.take_damage_seen();
         self.alarms
             .check_space(report.low, &self.state, &mut out.inputs);
         self.alarms.check_damage(&self.state, &mut out.inputs);
@@ -600,7 +599,6 @@ impl<W: Waiter> Applier<W> {
             let view = Arc::clone(self.state.views().load().keys(Authorized::internal()));
             Arc::new(UnreadValues {
                 view,
-                progress: Arc::clone(&self.progress),
             })
         };
         for (waiter, mut result, _permit) in self.results.drain(..) {

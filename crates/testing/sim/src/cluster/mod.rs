@@ -325,6 +325,7 @@ impl Cluster {
                 }
             }
         }
+        self.forward_again();
     }
 
     fn some_running(&mut self) -> Option<usize> {
