@@ -55,11 +55,6 @@ impl View {
         revs
     }
 
-    /// Loads the index for keys that are read next into the processor's cache. Changes no result.
-    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        self.tree.prefetch_reads(keys);
-    }
-
     pub(crate) fn reader<R: Records>(&self, records: R) -> Reader<'_, R> {
         Reader {
             tree: &self.tree,

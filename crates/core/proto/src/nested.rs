@@ -68,12 +68,6 @@ pub fn written_key(entry: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// The same for the first key that an encoded `RangeRequest` reads.
-#[must_use]
-pub fn range_key(request: &[u8]) -> Option<&[u8]> {
-    first_content(request, KEY)
-}
-
 /// The content of the [`first_part`], if it has the number `wanted`.
 fn first_content(bytes: &[u8], wanted: u32) -> Option<&[u8]> {
     first_part(bytes).and_then(|(tag, content)| (tag == wanted).then_some(content))

@@ -41,14 +41,6 @@ impl StateView {
         &self.kv
     }
 
-    /// See [`View::prefetch`]. No rights are checked, so it does nothing while authentication is enabled:
-    /// its duration could tell something about the keys.
-    pub fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        if !self.cluster.auth.is_enabled() {
-            self.kv.prefetch(keys);
-        }
-    }
-
     /// The last applied entry.
     #[must_use]
     pub fn applied(&self) -> (Index, Term) {

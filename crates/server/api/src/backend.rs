@@ -43,11 +43,6 @@ pub trait Backend:
     /// The watches of one stream.
     type Watches: WatchStream;
 
-    /// Announces the first keys of ranges that are about to run, so that their cache misses can overlap.
-    /// The calls are not admitted yet. It must not wait, and changes no result.
-    fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        let _ = keys;
-    }
     /// Runs RangeStream.
     fn range_stream(&self, call: &Call, request: pb::RangeRequest) -> impl Answer<Self::Chunks>;
     /// Opens a watch stream.

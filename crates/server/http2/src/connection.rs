@@ -174,22 +174,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin, H> Connection<S, H> {
         Some((head, body, responder))
     }
 
-    /// Shows `look` the bodies, as far as they have arrived, of the `wanted` ones among the next `count`
-    /// requests. It is not called for fewer than two, and must not use a stream of this connection.
-    pub fn peek(
-        &self,
-        count: usize,
-        wanted: impl Fn(&H) -> bool,
-        look: impl FnOnce(&mut dyn Iterator<Item = &[u8]>),
-    ) {
-        let next = self.waiting.iter().take(count);
-        let next = next.filter(|(_, head)| wanted(head));
-        if next.clone().nth(1).is_some() {
-            let streams = self.streams.lock();
-            look(&mut next.filter_map(|(id, _)| streams.unread(*id)));
-        }
-    }
-
     /// Whether a request waits to be accepted.
     pub fn has_requests(&self) -> bool {
         !self.waiting.is_empty()

@@ -23,10 +23,6 @@ impl Backend for Node {
     type Chunks = Chunks;
     type Watches = Watches;
 
-    fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        self.views().load().prefetch(keys);
-    }
-
     fn range_stream(&self, call: &Call, request: pb::RangeRequest) -> impl Answer<Chunks> {
         Chunks::open(self, call, request)
     }

@@ -597,9 +597,7 @@ impl<W: Waiter> Applier<W> {
         let mut unread = None;
         let values = || {
             let view = Arc::clone(self.state.views().load().keys(Authorized::internal()));
-            Arc::new(UnreadValues {
-                view,
-            })
+            Arc::new(UnreadValues { view })
         };
         for (waiter, mut result, _permit) in self.results.drain(..) {
             let has_placeholders = match &mut result {

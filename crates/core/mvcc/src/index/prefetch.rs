@@ -73,14 +73,6 @@ impl Tree {
         found
     }
 
-    /// Prefetches the paths to all of these keys. Takes none from the iterator if the index has few keys,
-    /// however long their histories are: a read searches again, which then costs more than it saves.
-    pub(crate) fn prefetch_reads<'a>(&self, mut keys: impl Iterator<Item = &'a [u8]>) {
-        if self.live() >= ENTRIES_MIN {
-            while self.prefetch(keys.by_ref()).left.len() == PREFETCH_KEYS_MAX {}
-        }
-    }
-
     fn load_paths(&self, keys: &[&[u8]], paths: &mut [Path]) {
         let children = &mut [&self.root; PREFETCH_KEYS_MAX][..keys.len()];
         // All leaves have the same depth.

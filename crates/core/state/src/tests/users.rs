@@ -107,27 +107,6 @@ fn enable() -> InternalRaftRequest {
 }
 
 #[test]
-fn reads_are_prefetched_only_among_many_keys_and_without_authentication() {
-    let mut cluster = Cluster(State::new(config()));
-    let taken = |cluster: &mut Cluster| {
-        cluster.0.publish();
-        let mut keys = [&b"7"[..]; 40].into_iter();
-        cluster.0.views().load().prefetch(keys.by_ref());
-        40 - keys.len()
-    };
-    for (keys, expected) in [(10, 0), (25_000, 40)] {
-        for at in 0..25_000 {
-            let request = put(&(at % keys).to_string());
-            cluster.by("", entry!(put: request)).unwrap();
-        }
-        assert_eq!(taken(&mut cluster), expected);
-    }
-    cluster.add_user("root", "root").unwrap();
-    cluster.by("", enable()).unwrap();
-    assert_eq!(taken(&mut cluster), 0);
-}
-
-#[test]
 fn authentication_needs_a_root_user_and_counts_revisions_as_in_etcd() {
     let mut cluster = Cluster(State::new(config()));
     let revision = |cluster: &Cluster| cluster.0.auth().revision();

@@ -117,12 +117,6 @@ impl Streams {
         stream.is_some_and(|stream| stream.request.has_ended)
     }
 
-    /// The bytes of a request that were received and not taken; `None` if its stream has closed.
-    pub(crate) fn unread(&self, id: StreamId) -> Option<&[u8]> {
-        let request = &self.open.get(id)?.request;
-        Some(&request.received[request.taken..])
-    }
-
     /// Takes the next bytes of a request; `None` at its end.
     pub(crate) fn poll_data(
         &mut self,

@@ -10,7 +10,6 @@ use super::budget::Budget;
 use super::calls::Calls;
 use super::head::{Head, Rejection};
 use super::holding::Holding;
-use super::inbound::uncompressed_message;
 use super::turns::{Turn, Turns};
 use super::waker::LocalWaker;
 use super::web::{self, Web, WebHead};
@@ -24,7 +23,6 @@ use std::time::Duration;
 use tenet_api::{Backend, Caller, Front, Method, Status};
 use tenet_base::limits;
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
-use tenet_proto::nested::range_key;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
@@ -187,12 +185,6 @@ enum Request {
     Rejected(Box<Rejection>),
     Web(Result<Box<WebHead>, Reason>),
     Reflection,
-}
-
-impl Request {
-    fn is_range(&self) -> bool {
-        matches!(self, Request::Call(head) if head.method == Method::KvRange)
-    }
 }
 
 impl<B> Link<B> {
@@ -382,17 +374,7 @@ where
         cx.waker().wake_by_ref();
     }
 
-    /// Tells the backend the keys of the ranges that start next.
-    fn announce_ranges(&self) {
-        let connection = &self.connection;
-        connection.peek(STARTS_MAX, Request::is_range, |bodies| {
-            let keys = bodies.filter_map(|body| range_key(uncompressed_message(body)?));
-            self.link.server.front.backend().prefetch(keys);
-        });
-    }
-
     fn start_calls(&mut self) {
-        self.announce_ranges();
         for _ in 0..STARTS_MAX {
             if self.has_too_much_with(0) {
                 return;

@@ -122,13 +122,6 @@ impl Incoming for Inbound {
     }
 }
 
-/// The first message of a body, if it has arrived and is not compressed.
-pub(super) fn uncompressed_message(body: &[u8]) -> Option<&[u8]> {
-    let prefix = Prefix::read(body, usize::MAX).ok()??;
-    let message = body[PREFIX_BYTES..].get(..prefix.len)?;
-    (prefix.flag == 0).then_some(message)
-}
-
 /// The error for a message above the maximum size.
 pub(crate) fn too_large(len: usize, message_bytes_max: usize) -> Status {
     Status::new(

@@ -37,7 +37,6 @@ struct Inner {
     alarms: Mutex<Vec<pb::AlarmMember>>,
     /// `usize::MAX` minus the number of key-values of a long response that can be read.
     unreadable: AtomicUsize,
-    prefetched: Mutex<Vec<Vec<u8>>>,
 }
 
 /// A response with several keys is long above this size.
@@ -86,11 +85,6 @@ impl Fake {
 
     fn readable(&self) -> usize {
         usize::MAX - self.0.unreadable.load(Ordering::SeqCst)
-    }
-
-    /// The keys that were announced since the last call.
-    pub(crate) fn take_prefetched(&self) -> Vec<Vec<u8>> {
-        std::mem::take(&mut lock(&self.0.prefetched))
     }
 
     /// Stores a key without a request.
@@ -443,10 +437,6 @@ impl OverviewService for Fake {}
 impl Backend for Fake {
     type Chunks = FakeChunks;
     type Watches = FakeWatches;
-
-    fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
-        lock(&self.0.prefetched).extend(keys.map(<[u8]>::to_vec));
-    }
 
     async fn range_stream(
         &self,

@@ -45,42 +45,6 @@ fn assert_failed(reply: &Reply, code: i32, text: &str) {
 }
 
 #[tokio::test]
-async fn the_keys_of_ranges_that_arrive_together_are_announced() {
-    let server = Server::start();
-    let mut client = server.client().await;
-    assert_eq!(client.call(RANGE, &key("alone")).await.code(), 0);
-    assert!(server.fake.take_prefetched().is_empty());
-    let long = &*"l".repeat(300).leak();
-    let message = |name| frame(0, &key(name).encode_to_vec());
-    let requests = [
-        (RANGE, message("a"), 0),
-        (PUT, message("written"), 0),
-        (RANGE, message(long), 0),
-        (RANGE, frame(1, &key("compressed").encode_to_vec()), 13),
-        (RANGE, message("torn").slice(..8), 2),
-        (RANGE, frame(0, b"\x0a\x7fshort"), 13),
-        (RANGE, Bytes::from_static(&[0, 0]), 2),
-        (RANGE, frame(0, &everything().encode_to_vec()), 0),
-    ];
-    // They are sent before the server runs again, but the system may deliver them in parts.
-    for _ in 0..20 {
-        let mut answers = Vec::new();
-        for (path, body, code) in requests.clone() {
-            let (answer, mut stream) = client.open(request(path)).await;
-            stream.send_data(body, true).expect("an open stream");
-            answers.push((answer, code));
-        }
-        for (answer, code) in answers {
-            assert_eq!(reply(answer).await.expect("an answer").code(), code);
-        }
-        if server.fake.take_prefetched() == [b"a", long.as_bytes(), b"\0"] {
-            return;
-        }
-    }
-    panic!("other keys were announced, or none");
-}
-
-#[tokio::test]
 async fn a_put_is_answered_and_read_back() {
     let server = Server::start();
     let mut client = server.client().await;
