@@ -5,13 +5,13 @@
 //! end of NAME -->`.
 
 use crate::repo::Repo;
-use crate::{Failure, crates, say};
+use crate::{Failure, crates, limits, say};
 
 /// A generated part of a document.
 struct Part {
     document: &'static str,
     name: &'static str,
-    text: fn(&Repo) -> String,
+    text: fn(&Repo, &str) -> Result<String, Failure>,
 }
 
 impl Part {
@@ -20,7 +20,7 @@ impl Part {
             document,
             "docs",
             (self.document, self.name),
-            &(self.text)(repo),
+            &(self.text)(repo, self.name)?,
         )
     }
 }
@@ -29,19 +29,34 @@ const PARTS: &[Part] = &[
     Part {
         document: "ARCHITECTURE.md",
         name: "crates",
-        text: crate_table,
+        text: |_, _| Ok(crate_table()),
     },
     Part {
         document: "docs/reference/compatibility.md",
         name: "rpcs",
-        text: |_| tenet_api::policy::markdown(),
+        text: |_, _| Ok(tenet_api::policy::markdown()),
     },
     Part {
         document: "docs/reference/compatibility.md",
         name: "flags",
-        text: |_| tenet_server::config::compatibility_markdown(),
+        text: |_, _| Ok(tenet_server::config::compatibility_markdown()),
     },
+    limits_table("connections"),
+    limits_table("responses"),
+    limits_table("requests"),
+    limits_table("watches"),
+    limits_table("caches"),
+    limits_table("peers"),
+    limits_table("proxies"),
 ];
+
+const fn limits_table(name: &'static str) -> Part {
+    Part {
+        document: "docs/reference/limits.md",
+        name,
+        text: |repo, name| limits::table(&repo.read(limits::SOURCE)?, name).map_err(Failure::Text),
+    }
+}
 
 /// Runs `cargo xtask docs`: writes all parts, or with `--check` only reports stale ones.
 pub(crate) fn run(repo: &Repo, args: &[String]) -> Result<(), Failure> {
@@ -97,7 +112,7 @@ pub(crate) fn replace(
     Ok(format!("{}{text}{}", &document[..start], &document[stop..]))
 }
 
-fn crate_table(_: &Repo) -> String {
+fn crate_table() -> String {
     let mut table = String::from("| folder | crate | what it is | uses |\n|---|---|---|---|\n");
     for group in ["core", "server", "tools", "testing"] {
         for plan in crates::PLAN.iter().filter(|plan| plan.group == group) {

@@ -8,6 +8,7 @@ mod crates;
 mod dist;
 mod docs;
 mod etcd;
+mod limits;
 mod repo;
 mod rig;
 mod sim;

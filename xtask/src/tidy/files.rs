@@ -1,5 +1,6 @@
 //! Checks rules for single files, and that every limit is used.
 
+use crate::limits::SOURCE as LIMITS;
 use crate::repo::TextFile;
 
 /// The maximum length of a Rust file, in lines.
@@ -35,9 +36,6 @@ const BANNED_TEXTS: [&str; 11] = [
 /// of the API and policies are rules about calls, which are in `tenet-api` and behind it.
 const TRANSPORT: &str = "crates/server/transport/src/";
 const RULES: [&str; 2] = ["ApiError::", ".policy()"];
-
-/// The file with all limits.
-const LIMITS: &str = "crates/core/base/src/limits.rs";
 
 /// The document that names the modules with unsafe code.
 const STYLE: &str = "docs/internals/style.md";

@@ -3,7 +3,7 @@
 //! Invariant: results are taken in the order of the inputs, so the outcome, an error included, is the
 //! same with any number of cores.
 
-use crate::limits::START_JOBS_PER_HELPER;
+use crate::sizes::START_JOBS_PER_HELPER;
 use std::sync::{Mutex, PoisonError};
 
 /// The cores that can help the calling thread.

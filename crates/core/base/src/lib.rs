@@ -20,6 +20,7 @@ pub mod limits;
 pub mod memory_disk;
 pub mod memory_drafts;
 pub mod search;
+pub mod sizes;
 pub mod varint;
 pub mod world;
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use std::ops::ControlFlow::{Break, Continue};
 use tenet_base::directory::prefix_end;
-use tenet_base::limits::BROWSE_STEP_KEYS;
+use tenet_base::sizes::BROWSE_STEP_KEYS;
 use tenet_mvcc::{KeyRevision, MvccError, View};
 use tenet_proto::tenetpb::Span;
 

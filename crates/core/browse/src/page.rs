@@ -1,6 +1,9 @@
 //! The items of one response, limited by number and bytes.
 
-use tenet_base::limits::{BROWSE_PAGE_BYTES, BROWSE_PAGE_ITEMS_MAX};
+use tenet_base::limits::BROWSE_PAGE_ITEMS_MAX;
+
+/// Bytes of keys after which a page of a browse query is full.
+pub(crate) const BROWSE_PAGE_BYTES: usize = 1024 * 1024;
 
 #[derive(Debug)]
 pub(crate) struct Page<T> {

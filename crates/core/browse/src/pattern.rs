@@ -10,10 +10,13 @@ use regex_automata::nfa::thompson;
 use regex_automata::util::syntax;
 use regex_automata::{Input, Match, meta};
 use regex_syntax::hir::{Hir, HirKind};
-use tenet_base::limits::{SEARCH_PATTERN_BYTES_MAX, SEARCH_PROGRAM_BYTES_MAX};
+use tenet_base::limits::TEXT_STEPS_MAX;
 
-/// The most steps for one text: about a second.
-const TEXT_STEPS_MAX: usize = 64 * 1024 * 1024;
+/// Bytes of the pattern of a search.
+const SEARCH_PATTERN_BYTES_MAX: usize = 1024;
+/// Bytes of a compiled pattern, which bound the work for each byte that is searched.
+const SEARCH_PROGRAM_BYTES_MAX: usize = 1024 * 1024;
+
 /// How often the lazy DFA may fill its cache for one text.
 const CACHE_CLEARS_MAX: usize = 1;
 

@@ -5,10 +5,12 @@ use crate::cursor::{Cursor, LOOKUP_WORK, Next};
 use crate::page::Page;
 use crate::pattern::{Pattern, PatternError};
 use bytes::Bytes;
-use tenet_base::limits::SEARCH_EXCERPT_BYTES;
 use tenet_mvcc::{KeyRevision, MvccError, View};
 use tenet_proto::tenetpb::search_request::Target;
 use tenet_proto::tenetpb::{Match, SearchRequest, SearchResponse, Span};
+
+/// Bytes of a match that are shown, and of the text on each side of it.
+const SEARCH_EXCERPT_BYTES: usize = 48;
 
 /// Searched bytes that count as the work of one visited key.
 const BYTES_PER_KEY: usize = 16;

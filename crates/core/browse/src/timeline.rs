@@ -4,8 +4,12 @@
 //! revisions both ascend, also if the clock is set back.
 
 use std::collections::VecDeque;
-use tenet_base::limits::{TIMELINE_MINUTES_MAX, TIMELINE_SECONDS};
 use tenet_proto::tenetpb::Moment;
+
+/// Seconds for which the revision of each second is remembered.
+const TIMELINE_SECONDS: i64 = 600;
+/// Earlier minutes with a write whose revision is remembered: a week of them.
+const TIMELINE_MINUTES_MAX: usize = 7 * 24 * 60;
 
 /// The samples in which the revision has changed.
 #[derive(Debug, Default)]

@@ -5,13 +5,16 @@
 
 use crate::Query;
 use crate::cursor::{Cursor, LOOKUP_WORK, Next};
+use crate::page::BROWSE_PAGE_BYTES;
 use crate::page::Page;
 use bytes::Bytes;
-use tenet_base::limits::{BROWSE_PAGE_BYTES, OUTLINE_MARKS_MAX};
 use tenet_mvcc::{MvccError, View};
 use tenet_proto::tenetpb::{
     Child, ChildrenRequest, ChildrenResponse, OutlineRequest, OutlineResponse, Span,
 };
+
+/// Marks in the outline of a branch.
+const OUTLINE_MARKS_MAX: usize = 4_096;
 
 /// The children between two marks, until there are too many marks.
 const STRIDE_MIN: u64 = 1024;

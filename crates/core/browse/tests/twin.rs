@@ -4,7 +4,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tenet_base::limits::BROWSE_STEP_KEYS;
+use tenet_base::sizes::BROWSE_STEP_KEYS;
 use tenet_base::{Index, LeaseId, Term};
 use tenet_browse::{Changes, Children, History, Outline, Query, Search};
 use tenet_mvcc::{Mvcc, MvccError, View};

@@ -9,7 +9,11 @@
 use crate::messages::Awaited;
 use crate::progress::Permit;
 use std::collections::{BTreeMap, VecDeque};
-use tenet_base::{Term, limits};
+use tenet_base::Term;
+
+/// How long writes that were forwarded to a failed leader are still awaited once an entry of the next is applied.
+/// One that has only stepped down passes them on.
+const STRANDED_PROPOSAL_MS: u64 = 300;
 
 /// A waiter and the admission of its proposal.
 #[derive(Debug)]
@@ -84,7 +88,7 @@ impl<W> AwaitedProposals<W> {
 
     /// Takes the stranded waiters whose time is over. `applied` is the term of the last applied entry.
     pub(crate) fn expire_stranded(&mut self, applied: Term) -> Vec<Pending<W>> {
-        let deadline_ms = self.now_ms + limits::STRANDED_PROPOSAL_MS;
+        let deadline_ms = self.now_ms + STRANDED_PROPOSAL_MS;
         let is_over = |some: &mut Stranded| {
             some.term <= applied && *some.deadline_ms.get_or_insert(deadline_ms) <= self.now_ms
         };
@@ -144,7 +148,7 @@ mod tests {
         awaited.strand(Term(3));
         awaited.add(proposal(4));
         assert!(awaited.take(1).is_some());
-        let end_ms = 2_000 + limits::STRANDED_PROPOSAL_MS;
+        let end_ms = 2_000 + STRANDED_PROPOSAL_MS;
         for (now_ms, term, ended) in [(0, 2, 0), (2_000, 3, 0), (end_ms - 1, 3, 0), (end_ms, 3, 2)]
         {
             assert!(awaited.expire(now_ms).is_empty());

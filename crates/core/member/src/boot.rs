@@ -36,6 +36,7 @@ use crate::watch::{WatchHub, WatchOptions};
 use bytes::Bytes;
 use std::sync::Arc;
 use tenet_base::disk::{DiskOp, DiskView};
+use tenet_base::sizes::SNAPSHOT_COUNT;
 use tenet_base::{Index, MemberId, limits};
 use tenet_proto::membershippb::Attributes;
 use tenet_proto::raftpb::{Entry, HardState};
@@ -413,7 +414,7 @@ fn applier_options(options: &Options, member: MemberId, ids: &Arc<RequestIds>) -
         ids: Arc::clone(ids),
         budget: Arc::clone(&options.budget),
         flush_entries: count
-            .filter(|count| *count < limits::SNAPSHOT_COUNT)
+            .filter(|count| *count < SNAPSHOT_COUNT)
             .unwrap_or(u64::MAX),
         request_ms: request_ticks(options) * options.tick_ms,
     }

@@ -18,9 +18,10 @@ use crate::messages::LogAppend;
 use crate::progress::Progress;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tenet_base::Index;
 use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, Token};
 use tenet_base::incidents::{Incident, planted};
-use tenet_base::{Index, limits};
+use tenet_base::sizes::LOG_BATCH_BYTES_MAX;
 use tenet_proto::raftpb::{Entry, HardState};
 use tenet_wal::{Position, Preparation, WalWriter};
 
@@ -323,7 +324,7 @@ impl LogWriter {
                 (Some(last), Some(first)) => first.index() == last.index().next(),
                 _ => true,
             };
-            if !contiguous || batch.bytes >= limits::LOG_BATCH_BYTES_MAX {
+            if !contiguous || batch.bytes >= LOG_BATCH_BYTES_MAX {
                 break;
             }
             batch.hard_state = Some(append.hard_state);

@@ -17,6 +17,9 @@ use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, limits};
 use tenet_proto::ApiError;
 
+/// ReadIndex rounds of one member that are under way, without retries.
+const READ_ROUNDS_MAX: u64 = 12;
+
 /// Ticks after which a round is sent again under a new id (etcd: 500 ms).
 const RETRY_TICKS: u64 = 5;
 /// Reads under way for each that the next round must have. About so many rounds are sent in a round trip.
@@ -105,7 +108,7 @@ impl<W> ReadRounds<W> {
     fn is_worth_another_round(&self) -> bool {
         let sent = self.served_by(self.sent.end - 1);
         (self.reads.len() - sent) * SENT_READS_PER_UNSENT >= sent
-            && self.sent.end - self.sent.start < limits::READ_ROUNDS_MAX
+            && self.sent.end - self.sent.start < READ_ROUNDS_MAX
     }
 
     /// How many reads had arrived when a round was sent.
@@ -248,7 +251,7 @@ mod tests {
             rounds.push("read", 70, &mut out);
             rounds.next_round(true, &mut Vec::new());
         }
-        assert_eq!(rounds.sent.end, limits::READ_ROUNDS_MAX);
+        assert_eq!(rounds.sent.end, READ_ROUNDS_MAX);
         assert_eq!(
             texts(&out.answers),
             [("read", "etcdserver: too many requests")]

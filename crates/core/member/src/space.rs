@@ -14,10 +14,21 @@
 
 use crate::directory::Layout;
 use tenet_base::disk::{DiskOp, DiskSpace, DiskView, FilePath};
-use tenet_base::limits::{
-    BALLAST_BYTES, SPACE_LOOK_MS, SPACE_LOOK_MS_MIN, SPACE_PARTS_MIN, SPACE_RESERVE_BYTES,
-    SPACE_TAKEN_PER_MS_MAX, STORE_FLUSH_BYTES, WAL_SEGMENT_BYTES,
-};
+use tenet_base::sizes::{SPACE_LOOK_MS, STORE_FLUSH_BYTES, WAL_SEGMENT_BYTES};
+
+/// Free space of the file system below which writes are rejected, in addition to the size of the
+/// next flush: the next segment of the WAL. An eighth of a small file system.
+const SPACE_RESERVE_BYTES: u64 = tenet_base::sizes::WAL_SEGMENT_BYTES;
+/// Size of the ballast file, which is removed when there is no space left, in addition to the size
+/// of a flush. An eighth of a small file system.
+const BALLAST_BYTES: u64 = 16 * 1024 * 1024;
+/// The reserve and the ballast each take at most one part in so many of a file system.
+const SPACE_PARTS_MIN: u64 = 8;
+/// Shortest interval between checks of the free space, however little is left.
+const SPACE_LOOK_MS_MIN: u64 = 10;
+/// Bytes that a fast disk can write in a millisecond: the next check comes before the free space
+/// can be used up.
+const SPACE_TAKEN_PER_MS_MAX: u64 = 1024 * 1024;
 
 /// The room that is kept for the segments of a flush.
 const FLUSH_BYTES: u64 = 2 * STORE_FLUSH_BYTES;

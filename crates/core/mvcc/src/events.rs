@@ -14,7 +14,7 @@ use crate::{record, request::MvccError};
 use bytes::Bytes;
 use std::ops::ControlFlow;
 use tenet_base::Revision;
-use tenet_base::limits::{WATCH_GROUP_EVENTS, WATCH_RUN_BYTES_MAX};
+use tenet_base::sizes::{WATCH_GROUP_EVENTS, WATCH_RUN_BYTES_MAX};
 use tenet_store::{ReadError, ReadMode, Record, RecordInfo, Rev};
 
 /// One change of one key.

@@ -25,8 +25,10 @@ use crate::request::KvHash;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use tenet_base::crc::{self, Combiner};
-use tenet_base::limits::COMPACTION_HASHES_MAX;
 use tenet_store::{RecordInfo, RecordSet, Rev, View};
+
+/// Hashes of past compactions that are kept.
+pub(crate) const COMPACTION_HASHES_MAX: usize = 10;
 
 /// The name of etcd's bucket, with which each hash begins.
 pub(crate) const BUCKET: &[u8] = b"key";

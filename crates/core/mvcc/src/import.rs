@@ -13,7 +13,7 @@ use crate::hash::CompactionHashes;
 use crate::index::{Entry, Paths, TreeWriter};
 use crate::record::{self, Numbers, Parts};
 use tenet_base::disk::{DiskError, Scratch};
-use tenet_base::limits::SNAPSHOT_UNWRITTEN_BYTES_MAX;
+use tenet_base::sizes::SNAPSHOT_UNWRITTEN_BYTES_MAX;
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_store::{Rev, Store};
 
@@ -70,7 +70,7 @@ impl Import {
     }
 
     /// Keeps the values in `scratch`, as long as it has space. Then memory takes
-    /// [`SNAPSHOT_UNWRITTEN_BYTES_MAX`] more.
+    /// `SNAPSHOT_UNWRITTEN_BYTES_MAX` more.
     #[must_use]
     pub fn with_scratch(self, scratch: Box<dyn Scratch>) -> Self {
         Import {

@@ -20,10 +20,12 @@
 use crate::View;
 use crate::index::{Delta, Entry, Leaves, WholeLeaf};
 use bytes::Bytes;
-use tenet_base::limits::CHECKPOINT_CHUNK_BYTES;
 use tenet_base::{Index, Term};
 use tenet_store::chunk::ChunkWriter;
 use tenet_store::varint;
+
+/// Target size of a chunk of a checkpoint.
+const CHECKPOINT_CHUNK_BYTES: usize = 256 * 1024;
 
 /// The first bytes of the file; the last one is the version.
 pub(crate) const MAGIC: [u8; 8] = *b"TENETIX\x01";
@@ -34,7 +36,7 @@ pub(crate) const KIND_END: u8 = 3;
 /// Entries examined in one step.
 const STEP_ENTRIES: usize = 10_000;
 
-/// Encodes the index: an iterator over its bytes, in pieces of about [`CHECKPOINT_CHUNK_BYTES`].
+/// Encodes the index: an iterator over its bytes, in pieces of about `CHECKPOINT_CHUNK_BYTES`.
 ///
 /// It works on an immutable view and may run on any thread. A piece can be empty if a step found
 /// nothing to write.

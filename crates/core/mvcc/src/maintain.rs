@@ -10,10 +10,10 @@
 //! Invariant: a record is released if and only if the index has no entry for it.
 
 use crate::Mvcc;
+use crate::hash::COMPACTION_HASHES_MAX;
 use crate::hash::{PartialHash, Visibility, hash_kv};
 use crate::index::PruneAt;
 use std::collections::VecDeque;
-use tenet_base::limits::COMPACTION_HASHES_MAX;
 use tenet_store::Rev;
 
 /// Entries that a compaction examines for each that is written: so many at first,

@@ -13,7 +13,7 @@ use crate::range::from_index;
 use crate::{MvccError, View};
 use bytes::Bytes;
 use std::sync::Arc;
-use tenet_base::limits::RANGE_PIECE_KEYS;
+use tenet_base::sizes::RANGE_PIECE_KEYS;
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;

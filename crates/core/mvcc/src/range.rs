@@ -13,7 +13,7 @@ use crate::{MvccError, RangeResult};
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::ops::ControlFlow;
-use tenet_base::limits::{RANGE_PIECE_BYTES, RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
+use tenet_base::sizes::{RANGE_PIECE_BYTES, RANGE_PIECE_KEYS, RANGE_WHOLE_BYTES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::mvccpb::KeyValue;

@@ -11,10 +11,13 @@ use crate::index::KeyRange;
 use crate::plan::{self, Plan};
 use crate::{LongRange, Measured, MvccError, SortedRange, View};
 use bytes::Bytes;
-use tenet_base::{Revision, limits};
+use tenet_base::Revision;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
 use tenet_proto::prost::Message;
+
+/// Keys in the first message of a RangeStream.
+const RANGE_STREAM_FIRST_CHUNK_KEYS: usize = 10;
 
 /// One message of a stream.
 #[derive(Debug)]
@@ -68,7 +71,7 @@ impl RangeStream {
     pub fn new(mut req: RangeRequest, target_bytes: usize) -> Self {
         let left = if req.limit == 0 { i64::MAX } else { req.limit };
         // A negative limit means none, and then everything goes into one message.
-        req.limit = left.min(limits::RANGE_STREAM_FIRST_CHUNK_KEYS as i64);
+        req.limit = left.min(RANGE_STREAM_FIRST_CHUNK_KEYS as i64);
         RangeStream {
             next: req,
             left,

@@ -3,7 +3,8 @@
 //! Sizes and counts limit the core's own queues; `u64::MAX` or `usize::MAX` means no limit. This
 //! module does not know time: the driver decides how long a tick is.
 
-use tenet_base::limits::{RAFT_INFLIGHT_MAX, RAFT_MESSAGE_BYTES_MAX};
+use tenet_base::limits::RAFT_INFLIGHT_MAX;
+use tenet_base::sizes::RAFT_MESSAGE_BYTES_MAX;
 use tenet_base::{Index, MemberId};
 
 use crate::bugs::KnownBug;

@@ -18,7 +18,8 @@ use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use std::sync::Arc;
 use tenet_base::disk::{DiskError, DiskView, FilePath};
 use tenet_base::incidents::{Incident, planted};
-use tenet_base::{Index, crc, limits};
+use tenet_base::sizes::WAL_RECORD_BYTES_MAX;
+use tenet_base::{Index, crc};
 use tenet_mvcc::{Mvcc, View};
 use tenet_store::{Done, Job, Opened, ReadError, ScrubStep, Scrubbed};
 
@@ -307,7 +308,7 @@ fn read_frame<'a>(source: &mut Source<'a>) -> Result<Frame<'a>, RecoverError> {
     let mut head = source.take(8)?;
     let (len, sum) = (head.get_u32() as usize, head.get_u32());
     // No entry can be longer than the log record that it came in.
-    if !(5..=limits::WAL_RECORD_BYTES_MAX as usize).contains(&len) {
+    if !(5..=WAL_RECORD_BYTES_MAX as usize).contains(&len) {
         return Err(source.damaged(offset, "the length of an entry is out of bounds"));
     }
     let mut body = source.take(len)?;

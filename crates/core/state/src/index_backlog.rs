@@ -1,11 +1,23 @@
 //! Decides when the records behind the index file cost a start more than a new file is worth.
 
-use tenet_base::limits::{
-    STOP_INDEX_BYTES_MAX, STOP_INDEX_ENTRIES_MAX, STOP_RECORDS_BEHIND_INDEX_MIN,
-    STORE_BYTES_BEHIND_INDEX_MIN, STORE_BYTES_BEHIND_INDEX_PER_BYTE,
-    STORE_BYTES_BEHIND_INDEX_PER_ENTRY, STORE_RECORDS_BEHIND_INDEX_MIN,
-};
 use tenet_mvcc::Mvcc;
+
+/// Records that a start may have to add to the stored index; a quarter of the index if that is
+/// more.
+const STORE_RECORDS_BEHIND_INDEX_MIN: u64 = 100_000;
+/// Bytes of such records for each entry of the index, about four times what the index takes in its
+/// file. Reading long records would otherwise be most of a start.
+const STORE_BYTES_BEHIND_INDEX_PER_ENTRY: u64 = 64;
+/// Bytes of long records after which the index is written although they are few,
+const STORE_BYTES_BEHIND_INDEX_MIN: u64 = 64 * 1024 * 1024;
+/// and for each byte of its last file, so that it adds little to what is written.
+const STORE_BYTES_BEHIND_INDEX_PER_BYTE: u64 = 16;
+/// Records behind the index from which on a member writes it when it stops,
+const STOP_RECORDS_BEHIND_INDEX_MIN: u64 = 10_000;
+/// unless it has more entries than this,
+const STOP_INDEX_ENTRIES_MAX: u64 = 2_500_000;
+/// or its last file more bytes: then it may not be written within `STOP_MS`.
+const STOP_INDEX_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// The records behind the index file, and the size of the index.
 pub(crate) struct Backlog {

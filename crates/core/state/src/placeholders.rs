@@ -4,7 +4,7 @@
 use crate::Response;
 use std::convert::Infallible;
 use std::sync::Arc;
-use tenet_base::limits::RANGE_WHOLE_BYTES;
+use tenet_base::sizes::RANGE_WHOLE_BYTES;
 use tenet_mvcc::{MvccError, View, are_placeholders, deferred};
 use tenet_proto::etcdserverpb::response_op::Response as Op;
 use tenet_proto::etcdserverpb::{DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse};

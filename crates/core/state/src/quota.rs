@@ -9,6 +9,11 @@ use tenet_base::limits;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest};
 
+/// Quota charged for a put in addition to its key and value.
+const QUOTA_PUT_OVERHEAD_BYTES: usize = 256;
+/// Quota charged for granting a lease.
+const QUOTA_LEASE_GRANT_BYTES: usize = 64;
+
 /// A quota in bytes, or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota(Option<i64>);
@@ -38,7 +43,7 @@ impl Quota {
 /// The charge of a put.
 #[must_use]
 pub fn put_cost(request: &PutRequest) -> usize {
-    limits::QUOTA_PUT_OVERHEAD_BYTES + request.key.len() + request.value.len()
+    QUOTA_PUT_OVERHEAD_BYTES + request.key.len() + request.value.len()
 }
 
 /// The charge of a transaction: that of its more expensive branch. Only puts are charged.
@@ -50,7 +55,7 @@ pub fn txn_cost(request: &TxnRequest) -> usize {
 /// The charge of granting a lease.
 #[must_use]
 pub const fn lease_grant_cost() -> usize {
-    limits::QUOTA_LEASE_GRANT_BYTES
+    QUOTA_LEASE_GRANT_BYTES
 }
 
 fn branch_cost(ops: &[RequestOp]) -> usize {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use std::cell::LazyCell;
 use std::cmp::Ordering;
 use tenet_base::LeaseId;
-use tenet_base::limits::{RANGE_STEP_ENTRIES, RANGE_WHOLE_BYTES};
+use tenet_base::sizes::{RANGE_STEP_ENTRIES, RANGE_WHOLE_BYTES};
 use tenet_mvcc::{MvccError, Opened, RangeResult, View, WriteTxn, defer};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};

@@ -7,7 +7,11 @@
 
 use bytes::BytesMut;
 use std::collections::VecDeque;
-use tenet_base::limits::{STORE_BUFFER_KEPT_MS, STORE_BUFFERS_KEPT_MAX, STORE_SEGMENT_BYTES};
+use tenet_base::limits::STORE_BUFFERS_KEPT_MAX;
+use tenet_base::sizes::STORE_SEGMENT_BYTES;
+
+/// How long a free buffer is kept.
+const STORE_BUFFER_KEPT_MS: u64 = 3_000;
 
 /// The buffers that were filled lately.
 #[derive(Debug, Default)]

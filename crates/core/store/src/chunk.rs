@@ -9,7 +9,10 @@
 //! buffers at most one chunk, and allocates nothing for bytes that have not arrived.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use tenet_base::{crc, limits};
+use tenet_base::crc;
+
+/// Largest chunk of a checkpoint: one that holds the largest record.
+const CHECKPOINT_CHUNK_BYTES_MAX: usize = 1 << 30;
 
 const HEADER_BYTES: usize = 13;
 
@@ -56,10 +59,10 @@ impl ChunkWriter {
     /// If the payload is longer than the reader accepts.
     pub fn frame(&mut self, kind: u8, payload: &[u8]) -> Bytes {
         assert!(
-            payload.len() <= limits::CHECKPOINT_CHUNK_BYTES_MAX,
+            payload.len() <= CHECKPOINT_CHUNK_BYTES_MAX,
             "chunk of {} bytes, more than {}",
             payload.len(),
-            limits::CHECKPOINT_CHUNK_BYTES_MAX
+            CHECKPOINT_CHUNK_BYTES_MAX
         );
         let mut out = BytesMut::with_capacity(8 + HEADER_BYTES + payload.len());
         if let Some(magic) = self.magic.take() {
@@ -106,7 +109,7 @@ impl ChunkReader {
     pub fn new(magic: [u8; 8]) -> Self {
         ChunkReader {
             magic,
-            payload_bytes_max: limits::CHECKPOINT_CHUNK_BYTES_MAX,
+            payload_bytes_max: CHECKPOINT_CHUNK_BYTES_MAX,
             begun: false,
             buffer: BytesMut::new(),
             offset: 0,

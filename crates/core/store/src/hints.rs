@@ -18,7 +18,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenet_base::crc;
 use tenet_base::disk::{DiskView, FilePath, FileReader};
-use tenet_base::limits::{STORE_BYTES_PER_HINT_BYTE_MIN, STORE_HINTED_RECORD_BYTES_MIN};
+
+/// Mean bytes of the records of a segment from which on it gets a hint file,
+const STORE_HINTED_RECORD_BYTES_MIN: usize = 512;
+/// if the segment has so many bytes for each of that file.
+const STORE_BYTES_PER_HINT_BYTE_MIN: u64 = 4;
 
 const MAGIC: [u8; 8] = *b"TENETHT\x01";
 const ENDING: &str = ".hints";

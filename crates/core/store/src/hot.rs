@@ -15,8 +15,13 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tenet_base::Rng as _;
-use tenet_base::limits::{HOT_BYTES_MAX, HOT_RECORD_BYTES_MAX, HOT_RECORDS_MAX};
+use tenet_base::limits::HOT_BYTES_MAX;
 use tenet_base::world::SplitMix64;
+
+/// Largest record that is cached. A longer one takes more time to send than to read.
+const HOT_RECORD_BYTES_MAX: usize = 8 * 1024;
+/// Records whose last read is remembered, at 8 bytes each.
+const HOT_RECORDS_MAX: usize = 256 * 1024;
 
 /// Parts with a lock each.
 const SHARDS: usize = 64;

@@ -21,7 +21,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use tenet_base::disk::{DiskError, DiskOp, DiskView, FilePath};
-use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
+use tenet_base::sizes::STORE_UNSYNCED_BYTES_MAX;
 
 /// Bytes per read.
 const READ_BYTES: usize = 256 * 1024;

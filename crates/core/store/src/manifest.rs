@@ -18,7 +18,10 @@ use crate::file::{self, FileId, FileKind, SegmentMeta};
 use crate::{OpenError, ReadError, hints};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use tenet_base::disk::{DRAFT_ENDING, DiskOp, DiskView, FilePath};
-use tenet_base::{ClusterId, Index, MemberId, Revision, Term, crc, limits};
+use tenet_base::{ClusterId, Index, MemberId, Revision, Term, crc};
+
+/// Largest manifest of a store that the reader accepts.
+const STORE_MANIFEST_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 const MAGIC: [u8; 8] = *b"TENETMF\x02";
 const NAME: &str = "MANIFEST";
@@ -216,7 +219,7 @@ impl Manifest {
         let Some(len) = view.len(&path).map_err(ReadError::from)? else {
             return Ok(None);
         };
-        if len > limits::STORE_MANIFEST_BYTES_MAX {
+        if len > STORE_MANIFEST_BYTES_MAX {
             let reason = format!("it has {len} bytes, which is too long for a manifest");
             return Err(ReadError::damaged(&path, 0, reason).into());
         }

@@ -109,9 +109,9 @@ fn read_run(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::overlap::OVERLAPPED_READS_MAX;
     use crate::tests::cold::{DAMAGED, stored};
     use tenet_base::Rng as _;
-    use tenet_base::limits::OVERLAPPED_READS_MAX;
     use tenet_base::world::SplitMix64;
 
     fn revs(mains: &[i64]) -> Vec<Rev> {

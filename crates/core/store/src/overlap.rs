@@ -4,7 +4,9 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tenet_base::limits::OVERLAPPED_READS_MAX;
+
+/// Further reads that all cold reads together begin, so that the medium works on several at once.
+pub(crate) const OVERLAPPED_READS_MAX: usize = 16;
 
 /// The number of such reads. A clone shares it.
 #[derive(Clone, Debug, Default)]

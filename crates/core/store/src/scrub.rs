@@ -19,7 +19,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
-use tenet_base::limits::STORE_SCRUB_STEP_BYTES;
+use tenet_base::sizes::STORE_SCRUB_STEP_BYTES;
 
 /// The progress of a pass.
 #[derive(Clone, Copy, Debug)]

@@ -12,7 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tenet_base::cache_lines::prefetch;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, FilePath, FileReader, Scratch};
-use tenet_base::limits::STORE_DAMAGES_PER_FILE_MAX;
+
+/// Damaged records of one file that are listed; beyond that the whole file counts as damaged.
+const STORE_DAMAGES_PER_FILE_MAX: usize = 1_000;
 
 /// The usual size of a page in the page cache.
 pub(crate) const PAGE_BYTES: u64 = 4 * 1024;

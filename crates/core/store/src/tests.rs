@@ -11,9 +11,9 @@ use crate::{
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenet_base::disk::{DiskView, FilePath};
-use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_disk::{MemoryDisk, MemoryScratch};
 use tenet_base::memory_drafts::MemoryDrafts;
+use tenet_base::sizes::STORE_SEGMENT_BYTES;
 use tenet_base::world::SplitMix64;
 use tenet_base::{ClusterId, Index, MemberId, Revision, Rng, Term};
 

@@ -14,7 +14,8 @@
 //! This module does not know the meaning of records.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use tenet_base::{crc, limits};
+use tenet_base::crc;
+use tenet_base::sizes::WAL_RECORD_BYTES_MAX;
 
 /// Bytes of a frame before its record.
 pub(crate) const FRAME_HEADER_BYTES: u64 = 8;
@@ -85,7 +86,7 @@ impl FrameLen {
     /// Parses the field; `None` if no writer produces it (zero included).
     pub(crate) fn parse(field: u64) -> Option<FrameLen> {
         let len = FrameLen::of(field & ((1 << 56) - 1));
-        let believable = len.record > 0 && len.record <= limits::WAL_RECORD_BYTES_MAX;
+        let believable = len.record > 0 && len.record <= WAL_RECORD_BYTES_MAX;
         (believable && len.field() == field).then_some(len)
     }
 
@@ -213,11 +214,11 @@ impl Encoder {
         }
         let len = FrameLen::of(record as u64);
         assert!(
-            len.record <= limits::WAL_RECORD_BYTES_MAX,
+            len.record <= WAL_RECORD_BYTES_MAX,
             "a record of {} bytes could not be read back (limit {}): requests are limited long \
              before",
             len.record,
-            limits::WAL_RECORD_BYTES_MAX
+            WAL_RECORD_BYTES_MAX
         );
         self.buffer.reserve(len.frame() as usize);
         self.buffer.put_u64_le(len.field());
@@ -318,7 +319,7 @@ mod tests {
 
     #[test]
     fn length_fields_that_nobody_writes_are_refused() {
-        let too_long = FrameLen::of(limits::WAL_RECORD_BYTES_MAX + 1).field();
+        let too_long = FrameLen::of(WAL_RECORD_BYTES_MAX + 1).field();
         for field in [
             0,
             0x04,

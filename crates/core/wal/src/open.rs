@@ -12,8 +12,11 @@ use crate::writer::{Options, Resume, WalWriter};
 use std::fmt;
 use tenet_base::disk::{DiskOp, DiskView, FilePath};
 use tenet_base::incidents::{Incident, planted};
-use tenet_base::{Index, Term, limits};
+use tenet_base::{Index, Term};
 use tenet_proto::raftpb::{Entry, HardState};
+
+/// Bytes after the end of the WAL that a start fills with zeros: the size of a large batch.
+const WAL_ZEROED_BYTES: u64 = 8 * 1024 * 1024;
 
 /// A log that was opened for writing.
 #[derive(Debug)]
@@ -450,7 +453,7 @@ fn push_zeros(
 ) -> Result<(), WalError> {
     let path = end.segment.path(dir);
     let reserved = view.len(&path)?.unwrap_or(0);
-    let unseen = end.offset.saturating_add(limits::WAL_ZEROED_BYTES);
+    let unseen = end.offset.saturating_add(WAL_ZEROED_BYTES);
     let until = end.data_end.max(unseen.min(reserved));
     let mut offset = end.offset;
     while offset < until {

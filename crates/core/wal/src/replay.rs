@@ -14,8 +14,11 @@
 
 use crate::log_map::{LogMap, Place};
 use crate::payload::{EntryView, Metadata, Payload, Position};
-use tenet_base::limits;
+use crate::writer::TERM_MAX;
 use tenet_proto::raftpb::{Entry, EntryType, HardState};
+
+/// Largest Raft index that the WAL accepts: a billion entries a second for two years.
+pub(crate) const INDEX_MAX: u64 = 1 << 56;
 
 /// The state of a replay.
 #[derive(Debug)]
@@ -186,7 +189,7 @@ impl Replay {
         if state.commit < known.commit {
             return fell("the commit index", state.commit, known.commit);
         }
-        if state.term > limits::TERM_MAX {
+        if state.term > TERM_MAX {
             return Err(format!("term {} is above the limit", state.term));
         }
         let moved = known.vote != 0 && state.vote != known.vote;
@@ -220,7 +223,7 @@ impl Replay {
 
     fn apply_position(&mut self, position: Position, place: Place) -> Result<(), String> {
         let (index, term) = (position.index.get(), position.term.get());
-        if index > limits::INDEX_MAX || term > limits::TERM_MAX || (index == 0) != (term == 0) {
+        if index > INDEX_MAX || term > TERM_MAX || (index == 0) != (term == 0) {
             return Err(format!(
                 "a snapshot cannot be at index {index} and term {term}"
             ));
@@ -266,7 +269,7 @@ fn check_entry(entry: &EntryView<'_>) -> Result<(), String> {
         index,
         data,
     } = *entry;
-    if index == 0 || index > limits::INDEX_MAX || term == 0 || term > limits::TERM_MAX {
+    if index == 0 || index > INDEX_MAX || term == 0 || term > TERM_MAX {
         return Err(format!(
             "an entry cannot be at index {index} and term {term}"
         ));

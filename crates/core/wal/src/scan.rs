@@ -13,7 +13,9 @@ use crate::tail::{TRAILING_ZEROS, Tail, Verdict};
 use crate::window::Window;
 use bytes::Bytes;
 use tenet_base::disk::{DiskView, FilePath};
-use tenet_base::limits;
+
+/// Largest damaged end of the WAL that is examined; many times the size of a batch.
+const WAL_TAIL_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// The records at the head of a segment. They are synced before the segment gets its name, so they
 /// cannot be torn.
@@ -208,7 +210,7 @@ impl<'a> Reader<'a> {
     }
 
     fn judge(&mut self, end: u64, least_next: u64) -> Result<Verdict, WalError> {
-        if end - self.offset > limits::WAL_TAIL_BYTES_MAX {
+        if end - self.offset > WAL_TAIL_BYTES_MAX {
             return Ok(Verdict::Rot(format!(
                 "{} bytes cannot be read, which is more than one batch",
                 end - self.offset

@@ -23,12 +23,20 @@ use crate::payload::{
     entry_head_len,
 };
 use crate::read_back::Span;
+use crate::replay::INDEX_MAX;
 use bytes::Bytes;
 use std::collections::VecDeque;
+use tenet_base::Index;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::disk::{DiskOp, FilePath};
-use tenet_base::{Index, limits};
+use tenet_base::sizes::WAL_SEGMENT_BYTES;
 use tenet_proto::raftpb::{Entry, HardState};
+
+/// Largest buffer of a batch that the WAL keeps for the next.
+const WAL_KEPT_BUFFER_BYTES_MAX: usize = tenet_base::sizes::LOG_BATCH_BYTES_MAX;
+/// Largest Raft term that the WAL accepts: an election every millisecond for 34 years. Member ids
+/// are random 64-bit numbers, so a member id in the place of a term is detected.
+pub(crate) const TERM_MAX: u64 = 1 << 40;
 
 /// The sizes in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +48,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Options {
-            segment_bytes: limits::WAL_SEGMENT_BYTES,
+            segment_bytes: WAL_SEGMENT_BYTES,
         }
     }
 }
@@ -523,12 +531,12 @@ impl WalWriter {
             self.state.commit
         );
         assert!(
-            entry.term > 0 && entry.term <= limits::TERM_MAX && entry.index <= limits::INDEX_MAX,
+            entry.term > 0 && entry.term <= TERM_MAX && entry.index <= INDEX_MAX,
             "entry {} has term {}, which is out of range (limits {} and {})",
             entry.index,
             entry.term,
-            limits::INDEX_MAX,
-            limits::TERM_MAX
+            INDEX_MAX,
+            TERM_MAX
         );
         let before = self.map.term(entry.index - 1).unwrap_or(0);
         assert!(
@@ -572,11 +580,11 @@ impl WalWriter {
             state.vote
         );
         assert!(
-            state.term <= limits::TERM_MAX && (state.term > 0 || state.vote == 0),
+            state.term <= TERM_MAX && (state.term > 0 || state.vote == 0),
             "term {} with a vote for {:x} is out of range (limit {})",
             state.term,
             state.vote,
-            limits::TERM_MAX
+            TERM_MAX
         );
     }
 
@@ -634,7 +642,7 @@ impl WalWriter {
         self.crc = encoder.crc();
         self.offset += len;
         self.appended_bytes += len;
-        let is_kept = encoder.capacity() <= limits::WAL_KEPT_BUFFER_BYTES_MAX;
+        let is_kept = encoder.capacity() <= WAL_KEPT_BUFFER_BYTES_MAX;
         let data = encoder.finish();
         if is_kept {
             self.written = data.clone();

@@ -19,7 +19,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::ids::MemberId;
-use tenet_base::limits::RANGE_PIECE_BYTES;
+use tenet_base::sizes::RANGE_PIECE_BYTES;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::tenetpb::Directory;
 use tenet_proto::{ApiError, Code, Parted, Versions};

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Waker;
 use std::time::Duration;
-use tenet_base::limits::READ_BYTES_MAX;
+use tenet_base::sizes::READ_BYTES_MAX;
 use tokio::time::Instant;
 
 /// Held bytes above which a hold is evicted, and for how long its client must have read nothing.

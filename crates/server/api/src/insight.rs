@@ -1,12 +1,15 @@
 //! The service for what etcd has no request for: what the clients do, and what fills the store.
 
+use crate::activity::DIRECTORY_DEPTH_MAX;
 use crate::activity::{Busiest, Requests};
 use crate::{Backend, Call, Front, InsightService, Status};
 use bytes::Bytes;
 use std::collections::{HashMap, HashSet};
 use tenet_base::directory::directory_of;
-use tenet_base::limits::{DIRECTORY_DEPTH_MAX, TOP_ENTRIES_MAX};
 use tenet_proto::tenetpb::{self as pb, Directory, Requester, TopRequest, TopResponse};
+
+/// Length of the lists in a response about activity.
+const TOP_ENTRIES_MAX: usize = 1_000;
 
 /// The length of the lists unless the request has one.
 const ENTRIES_DEFAULT: usize = 20;

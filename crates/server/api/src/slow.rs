@@ -11,12 +11,15 @@ use prost::Message;
 use std::collections::VecDeque;
 use std::fmt::Write;
 use std::time::Duration;
-use tenet_base::limits::{SLOW_CALL_TEXT_BYTES_MAX, SLOW_CALLS_MAX};
+use tenet_base::limits::SLOW_CALLS_MAX;
 use tenet_cli::go::GoDuration;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::nested::decode_txn;
 use tenet_proto::tenetpb::{SlowCall, Span};
+
+/// Bytes of the description of a slow call that is remembered.
+const SLOW_CALL_TEXT_BYTES_MAX: usize = 1024;
 
 /// Describes an encoded request: the number of its operations, and its content. `None` for methods
 /// whose requests etcd does not describe.

@@ -8,12 +8,14 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
-use tenet_base::limits::TRACED_KEY_BYTES_MAX;
 use tenet_cli::log::Field;
 use tenet_proto::Code;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::nested::decode_txn;
+
+/// Bytes of a key that a span shows.
+const TRACED_KEY_BYTES_MAX: usize = 1_024;
 
 /// The name of a span, and its attributes.
 type Work = (&'static str, Vec<(&'static str, Field)>);

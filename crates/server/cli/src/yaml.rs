@@ -3,16 +3,22 @@
 //!
 //! As in etcd, the grammar is libyaml's, and a byte order mark selects UTF-16.
 //!
-//! Invariant: with its aliases expanded, a document has at most [`limits::CONFIG_FILE_VALUES_MAX`]
-//! values and [`limits::CONFIG_FILE_TEXT_BYTES_MAX`] bytes of text, and is nested at most
-//! [`limits::CONFIG_FILE_DEPTH_MAX`] deep. A larger one is an error.
+//! Invariant: with its aliases expanded, a document has at most `CONFIG_FILE_VALUES_MAX`
+//! values and `CONFIG_FILE_TEXT_BYTES_MAX` bytes of text, and is nested at most
+//! `CONFIG_FILE_DEPTH_MAX` deep. A larger one is an error.
 
 use libyaml_safer::{EventData, Parser, ScalarStyle};
 use std::collections::HashMap;
-use tenet_base::limits;
 use thiserror::Error;
 
 use crate::go::number;
+
+/// Values in a configuration file, counted after its aliases are expanded.
+const CONFIG_FILE_VALUES_MAX: usize = 10_000;
+/// Text in a configuration file, counted after its aliases are expanded.
+const CONFIG_FILE_TEXT_BYTES_MAX: usize = 4 * tenet_base::sizes::CONFIG_FILE_BYTES_MAX;
+/// Nesting depth of lists and maps in a configuration file.
+const CONFIG_FILE_DEPTH_MAX: usize = 32;
 
 /// A value of the document.
 #[derive(Clone, Debug, PartialEq)]
@@ -86,9 +92,9 @@ pub enum YamlError {
     #[error(
         "with its aliases expanded, the document has more than {} values or {} bytes, or lists and \
          maps nested more than {} deep",
-        limits::CONFIG_FILE_VALUES_MAX,
-        limits::CONFIG_FILE_TEXT_BYTES_MAX,
-        limits::CONFIG_FILE_DEPTH_MAX
+        CONFIG_FILE_VALUES_MAX,
+        CONFIG_FILE_TEXT_BYTES_MAX,
+        CONFIG_FILE_DEPTH_MAX
     )]
     TooLarge,
 }
@@ -216,13 +222,13 @@ impl Builder {
     fn charge(&mut self, values: usize, text_bytes: usize) -> Result<(), Failure> {
         self.values += values;
         self.text_bytes += text_bytes;
-        let fits = self.values <= limits::CONFIG_FILE_VALUES_MAX
-            && self.text_bytes <= limits::CONFIG_FILE_TEXT_BYTES_MAX;
+        let fits =
+            self.values <= CONFIG_FILE_VALUES_MAX && self.text_bytes <= CONFIG_FILE_TEXT_BYTES_MAX;
         fits.then_some(()).ok_or(Failure::TooLarge)
     }
 
     fn start(&mut self, node: Node, anchor: Option<String>) -> Result<(), Failure> {
-        if self.open.len() >= limits::CONFIG_FILE_DEPTH_MAX {
+        if self.open.len() >= CONFIG_FILE_DEPTH_MAX {
             return Err(Failure::TooLarge);
         }
         self.open.push(Open {
@@ -333,6 +339,7 @@ fn is_float(text: &str) -> bool {
 mod tests {
     use proptest::prelude::*;
     use std::assert_matches;
+    use tenet_base::sizes::CONFIG_FILE_BYTES_MAX;
 
     use super::*;
 
@@ -434,17 +441,14 @@ mod tests {
         }
         assert_matches!(parse(&text), Err(YamlError::TooLarge));
         let deep = |depth: usize| parse("[".repeat(depth) + &"]".repeat(depth));
-        assert_matches!(deep(limits::CONFIG_FILE_DEPTH_MAX), Ok(Node::List(_)));
-        assert_matches!(
-            deep(limits::CONFIG_FILE_DEPTH_MAX + 1),
-            Err(YamlError::TooLarge)
-        );
+        assert_matches!(deep(CONFIG_FILE_DEPTH_MAX), Ok(Node::List(_)));
+        assert_matches!(deep(CONFIG_FILE_DEPTH_MAX + 1), Err(YamlError::TooLarge));
         assert!(deep(100_000).is_err());
     }
 
     #[test]
     fn aliases_of_long_texts_are_refused() {
-        let long = "x".repeat(limits::CONFIG_FILE_BYTES_MAX / 2);
+        let long = "x".repeat(CONFIG_FILE_BYTES_MAX / 2);
         let aliases = |count| format!("a: &a {long}\nb: [{}]", "*a, ".repeat(count));
         assert!(parse(aliases(2)).is_ok());
         assert_eq!(parse(aliases(100)).err(), Some(YamlError::TooLarge));

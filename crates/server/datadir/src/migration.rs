@@ -7,7 +7,8 @@
 //! etcd 3.5 and 3.6 also need the members in a `.snap` file.
 
 use tenet_base::disk::{DiskOp, DiskView, FilePath};
-use tenet_base::{Index, Revision, limits};
+use tenet_base::sizes::LEARNERS_MAX;
+use tenet_base::{Index, Revision};
 use tenet_member::directory::{Layout, open_log_of};
 use tenet_member::etcd_database::{KEPT_DATABASE, has_database};
 use tenet_member::{BootError, SnapshotError, SnapshotFile, members_of};
@@ -79,7 +80,7 @@ pub(crate) fn migrate(
         member: log.metadata.member,
         min_lease_ttl_s: 0,
         quota_bytes: 0,
-        learners_max: limits::LEARNERS_MAX,
+        learners_max: LEARNERS_MAX,
     };
     let mut state = State::recover(config, view, store).map_err(BootError::from)?;
     let version = check_version(&state, target)?;

@@ -15,7 +15,9 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
-use tenet_base::limits::FILES_CLOSING_MAX;
+
+/// Files that wait to be closed in the background; further ones are closed at once.
+const FILES_CLOSING_MAX: usize = 1_024;
 
 static CLOSER: LazyLock<SyncSender<Closing>> = LazyLock::new(|| {
     let (sender, files) = sync_channel(FILES_CLOSING_MAX);

@@ -2,7 +2,9 @@
 
 use std::thread;
 use tenet_base::cores::Cores;
-use tenet_base::limits::START_THREADS_MAX;
+
+/// Threads that decode the store at a start. More would wait for the one that joins their results.
+const START_THREADS_MAX: usize = 8;
 
 /// The cores that the affinity and the CPU quota of the process allow.
 pub(crate) struct RealCores;
@@ -31,7 +33,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::{Duration, Instant};
     use tenet_base::cores::map_in_order;
-    use tenet_base::limits::START_JOBS_PER_HELPER;
+    use tenet_base::sizes::START_JOBS_PER_HELPER;
 
     /// So many helpers on any machine, of which some may fail to start.
     struct Helpers {

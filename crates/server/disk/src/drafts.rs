@@ -17,7 +17,11 @@ use std::io::{self, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use tenet_base::disk::{DRAFT_ENDING, DiskError, FilePath, FileReader};
-use tenet_base::limits::{SNAPSHOT_CACHED_BYTES_MAX, STORE_UNSYNCED_BYTES_MAX};
+use tenet_base::sizes::STORE_UNSYNCED_BYTES_MAX;
+
+/// The newest values of a received snapshot that are left in the page cache. All of a large one would
+/// push out everything else that the machine uses.
+const SNAPSHOT_CACHED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 /// The number of the next draft. Those of an earlier process are removed at the start.
 static NEXT_DRAFT: AtomicU64 = AtomicU64::new(0);

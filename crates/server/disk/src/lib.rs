@@ -46,7 +46,10 @@ use std::sync::Arc;
 use std::time::Instant;
 use system::{create_dir, lock, reserve};
 use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, DiskView, FilePath, Token};
-use tenet_base::limits::SPACE_AMPLE_BYTES;
+
+/// Free space above which old indexes and segments of the WAL are freed in the background: far above the
+/// reserve.
+const SPACE_AMPLE_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
 /// The part of the data directory that `--wal-dir` moves elsewhere.
 const WAL_DIR: &str = "member/wal";

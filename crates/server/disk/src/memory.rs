@@ -4,7 +4,10 @@
 
 use std::fs;
 use std::path::Path;
-use tenet_base::limits::PRELOAD_MEMORY_SHARE;
+
+/// The preload after a start and a received snapshot put at most `--preload-bytes` into the page cache, and
+/// at most one in so many bytes of the available memory.
+const PRELOAD_MEMORY_SHARE: u64 = 2;
 
 /// How many of `wanted_bytes` may be brought into the page cache now.
 #[must_use]

@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use tenet_base::disk::{DiskError, Drafts, FilePath, FileReader, Scratch};
-use tenet_base::limits::STORE_UNSYNCED_BYTES_MAX;
+use tenet_base::sizes::STORE_UNSYNCED_BYTES_MAX;
 
 /// An unlinked file, which disappears with its last reader or the process.
 #[derive(Debug)]

@@ -25,9 +25,14 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use tenet_base::disk::FilePath;
-use tenet_base::limits::{
-    WAL_DIRECT_WRITE_BYTES_MAX, WAL_ZEROED_AHEAD_BYTES, WAL_ZEROED_APPEND_BYTES_MAX,
-};
+
+/// Bytes of one write to the WAL that bypasses the page cache. A larger batch takes several.
+const WAL_DIRECT_WRITE_BYTES_MAX: usize = 1024 * 1024;
+/// Largest append to the WAL after which zeros are written ahead. Larger ones would gain little, and
+/// write every block twice.
+const WAL_ZEROED_APPEND_BYTES_MAX: usize = 16 * 1024;
+/// Zeros that are written ahead of the WAL at once. An append may have to wait for them.
+const WAL_ZEROED_AHEAD_BYTES: usize = 128 * 1024;
 
 /// Pages are evicted in batches of this size: one system call for many costs less.
 const EVICT_BYTES: u64 = 1024 * 1024;

@@ -7,7 +7,10 @@ use crate::system::space;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use tenet_base::disk::DiskSpace;
-use tenet_base::limits::{SNAPSHOT_SPACE_STEP_BYTES, STORE_FLUSH_BYTES};
+use tenet_base::sizes::STORE_FLUSH_BYTES;
+
+/// Bytes of a received snapshot that are written between two looks at the free space.
+const SNAPSHOT_SPACE_STEP_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The space that one file or all drafts of a snapshot may take.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 use crate::*;
 use bytes::Bytes;
 use std::os::unix::fs::MetadataExt as _;
-use tenet_base::limits::WAL_SEGMENT_BYTES;
+use tenet_base::sizes::WAL_SEGMENT_BYTES;
 
 /// A temporary directory beside the test's program. The usual one may be in memory.
 pub(crate) fn dir_on_disk() -> tempfile::TempDir {

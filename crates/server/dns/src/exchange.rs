@@ -6,12 +6,14 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, Question, RCODE, TYPE, header_buffer};
-use tenet_base::limits::DNS_UDP_BYTES_MAX;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
 use crate::Settings;
+
+/// Largest response of a name server over UDP; larger ones come over TCP.
+const DNS_UDP_BYTES_MAX: usize = 1_232;
 
 /// What a server says about a name.
 #[derive(Debug)]

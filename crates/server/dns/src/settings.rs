@@ -5,7 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
 
 use rustix::net::netdevice::name_to_index;
-use tenet_base::limits::RESOLVER_FILE_BYTES_MAX;
+
+/// Bytes of `/etc/resolv.conf` that are read.
+const RESOLVER_FILE_BYTES_MAX: u64 = 1024 * 1024;
 
 const PORT: u16 = 53;
 const SERVERS_MAX: usize = 3;

@@ -20,8 +20,10 @@ use samples::Samples;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tenet_base::Rng as _;
-use tenet_base::limits::HEAP_STACK_FRAMES_MAX;
 use tenet_base::world::SplitMix64;
+
+/// The frames of a call stack in a profile of the memory.
+const HEAP_STACK_FRAMES_MAX: usize = 64;
 
 /// The mean number of allocated bytes between two samples; that of Go.
 pub const SAMPLE_BYTES: usize = 512 * 1024;

@@ -7,7 +7,9 @@ use crate::SAMPLE_BYTES;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use tenet_base::limits::HEAP_STACKS_MAX;
+
+/// The call stacks that a profile of the memory tells apart.
+const HEAP_STACKS_MAX: usize = 16_384;
 
 /// With a gigabyte in use, 3 % of the counts are not zero.
 const HASH_BITS: u32 = 16;

@@ -20,17 +20,20 @@ use std::task::{Context, Poll, ready};
 use tenet_base::limits;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 
+/// Bytes that are read from a connection before its calls run.
+const CONNECTION_TURN_BYTES: usize = 64 * 1024;
+
 /// Writes in one round, so that a fast client with long responses does not keep the thread.
 const ROUND_WRITES_MAX: usize = 4;
 /// More requests than one round can read.
-const TURN_REQUESTS_MAX: usize = limits::CONNECTION_TURN_BYTES / HEADER_BYTES;
+const TURN_REQUESTS_MAX: usize = CONNECTION_TURN_BYTES / HEADER_BYTES;
 /// An empty queue with room for more requests than this is freed.
 const KEPT_REQUESTS_MAX: usize = 256;
 
 thread_local! {
     /// What a round reads into. Connections keep only the start of an incomplete frame.
     static READ_BUFFER: RefCell<Box<[u8]>> =
-        RefCell::new(vec![0; limits::CONNECTION_TURN_BYTES].into());
+        RefCell::new(vec![0; CONNECTION_TURN_BYTES].into());
 }
 
 /// Why a connection has ended.

@@ -4,9 +4,11 @@ use crate::frame::{
     HEADER_BYTES, Header, PAYLOAD_BYTES_MAX, PREFACE, Reason, StreamId, flag, kind,
 };
 use crate::hpack::{Encoder, Fields};
-use tenet_base::limits::{
-    CONNECTION_CONTROL_BYTES_MAX, CONNECTION_FRAMED_BYTES, RESPONSE_PIECE_BYTES,
-};
+use tenet_base::limits::CONNECTION_CONTROL_BYTES_MAX;
+use tenet_base::sizes::CONNECTION_FRAMED_BYTES;
+
+/// Responses above this size are encoded and sent in pieces of about this size.
+pub(crate) const RESPONSE_PIECE_BYTES: usize = 64 * 1024;
 
 /// A buffer up to this size is kept while it is empty.
 const KEPT_BYTES_MAX: usize = 16 * 1024;

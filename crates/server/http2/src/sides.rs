@@ -2,12 +2,12 @@
 
 use crate::frame::{Reason, StreamId};
 use crate::hpack::Fields;
+use crate::output::RESPONSE_PIECE_BYTES;
 use crate::streams::{Gone, Part, Streams, remind_by};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use tenet_base::limits::RESPONSE_PIECE_BYTES;
 use tokio::time::Instant;
 
 /// A stream of a connection.

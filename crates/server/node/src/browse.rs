@@ -8,7 +8,6 @@ use crate::reads::read_error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tenet_api::{Backend as _, BrowseService, Call, Messages, Status};
 use tenet_base::Revision;
-use tenet_base::limits::SEPARATOR_BYTES_MAX;
 use tenet_browse::{Changes, Children, History, Outline, Query, Search};
 use tenet_member::AuthInfo;
 use tenet_mvcc::{MvccError, View};
@@ -16,6 +15,9 @@ use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::tenetpb::{self as pb, Moment, Span};
 use tenet_proto::{ApiError, Code};
 use tenet_state::check_range;
+
+/// Bytes of the separator of a tree of keys.
+const SEPARATOR_BYTES_MAX: usize = 64;
 
 impl BrowseService for Node {
     async fn children(

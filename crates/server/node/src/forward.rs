@@ -2,7 +2,8 @@
 
 use crate::{Node, Peers};
 use std::time::Duration;
-use tenet_base::{MemberId, limits};
+use tenet_base::MemberId;
+use tenet_base::sizes::LEADER_RETRY_MS;
 use tenet_member::{ForwardError, Forwarding, OnNewLeader};
 use tenet_proto::ApiError;
 use tokio::time::{sleep, timeout};
@@ -25,7 +26,7 @@ impl Node {
             }
             let follows = async {
                 while self.progress().leader().is_none() || self.is_leader() {
-                    sleep(Duration::from_millis(limits::LEADER_RETRY_MS)).await;
+                    sleep(Duration::from_millis(LEADER_RETRY_MS)).await;
                 }
             };
             tokio::select! {

@@ -6,14 +6,13 @@
 use crate::Node;
 use crate::reads::read_error;
 use std::time::Instant;
+use tenet_base::limits::HASHES_MAX;
 use tenet_member::corruption::OwnHash;
 use tenet_member::{ApplyInput, Frontend, Outcome};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{HashKvRequest, HashKvResponse, HashResponse};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Hashes that are computed at once on request. Further ones wait, and cost nothing if their clients leave.
-const HASHES_MAX: usize = 4;
 static TURNS: Semaphore = Semaphore::const_new(HASHES_MAX);
 
 impl Node {

@@ -18,9 +18,6 @@ use tenet_proto::etcdserverpb as pb;
 use tenet_runtime::{Answered, TaskWaiter};
 use tenet_state::Access;
 
-/// Lists of all leases, or of the keys of one, that are made at once. Further ones wait.
-pub(crate) const LISTINGS_MAX: usize = 16;
-
 impl LeaseService for Node {
     async fn lease_grant(
         &self,

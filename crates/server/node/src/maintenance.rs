@@ -9,11 +9,13 @@ use std::time::Instant;
 use tenet_api::policy::Rights;
 use tenet_api::{Answer, Call, MaintenanceService, Messages, Status};
 use tenet_base::MemberId;
-use tenet_base::limits::SNAPSHOT_TURN_BYTES;
 use tenet_member::{ApplyInput, AuthInfo, Write};
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::etcdserverpb::alarm_request::AlarmAction;
 use tenet_proto::{ApiError, Code};
+
+/// Bytes of a snapshot that are sent before other calls of the connection get a turn.
+const SNAPSHOT_TURN_BYTES: usize = 4 * tenet_base::sizes::SNAPSHOT_BLOB_BYTES;
 
 impl MaintenanceService for Node {
     /// Every user may list alarms; the root role is needed to change them.

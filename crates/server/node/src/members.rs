@@ -6,13 +6,17 @@ use crate::node::Node;
 use bytes::Bytes;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tenet_api::{Backend as _, Call, ClusterService, Status};
-use tenet_base::{Index, MemberId, limits};
+use tenet_base::{Index, MemberId};
 use tenet_cli::value::parse_urls;
 use tenet_member::{Change, ClusterHealth, Input, OnNewLeader, Outcome};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::raftpb::{ConfChange, ConfChangeType};
 use tenet_state::{Member, added_member_id, promotion_json};
+
+/// How long a member must have been reachable to count as connected when members are changed (etcd:
+/// 5 s).
+const MEMBER_HEALTHY_MS: u64 = 5_000;
 
 /// The last index in the log of each member that matches the log of the leader.
 pub(crate) type Matched = Vec<(MemberId, Index)>;
@@ -228,7 +232,7 @@ impl Node {
             local: self.identity().member,
             members: &view.cluster.members,
             connected_ms: &connected_ms,
-            healthy_ms: limits::MEMBER_HEALTHY_MS,
+            healthy_ms: MEMBER_HEALTHY_MS,
         })
     }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::limits;
+use tenet_base::sizes::{SNAPSHOT_CATCHUP_ENTRIES, SNAPSHOT_COUNT, WATCH_PROGRESS_INTERVAL_MS};
 use tenet_member::{Founder, Identity, Retention};
 
 /// The options of a member, already validated.
@@ -93,9 +94,9 @@ impl Options {
             joins: None,
             force_new_cluster: false,
             strict_reconfiguration: true,
-            snapshot_count: limits::SNAPSHOT_COUNT,
+            snapshot_count: SNAPSHOT_COUNT,
             auto_compaction: None,
-            snapshot_catchup_entries: limits::SNAPSHOT_CATCHUP_ENTRIES,
+            snapshot_catchup_entries: SNAPSHOT_CATCHUP_ENTRIES,
             keep_segments: 5,
             heartbeat_ms: 100,
             election_ms: 1_000,
@@ -108,7 +109,7 @@ impl Options {
             request_bytes_max: limits::REQUEST_BYTES_MAX,
             txn_ops_max: limits::TXN_OPS_MAX,
             learners_max: 1,
-            watch_progress_interval_ms: limits::WATCH_PROGRESS_INTERVAL_MS,
+            watch_progress_interval_ms: WATCH_PROGRESS_INTERVAL_MS,
             slow_apply: Duration::from_millis(100),
             preload_bytes: 8 * 1024 * 1024 * 1024,
             unsafe_no_fsync: false,

@@ -10,9 +10,11 @@ use crate::node::Node;
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_base::disk::DiskView;
-use tenet_base::limits::PRELOAD_STEP_BYTES;
 use tenet_disk::{RealDisk, is_store_segment};
 use tenet_runtime::background;
+
+/// Bytes that the preload reads at a time. A sync of the WAL may wait for them.
+const PRELOAD_STEP_BYTES: u64 = 512 * 1024;
 
 impl Node {
     /// Starts to load the newest files of the store into the page cache, up to

@@ -9,13 +9,17 @@ use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, SNAPSHOT_STEPS_WAITING_MAX, SNAPSHOT_UNREAD_MS};
+use tenet_base::limits::SNAPSHOT_UNREAD_MS;
+use tenet_base::sizes::SNAPSHOT_BLOB_BYTES;
 use tenet_member::{ApplyInput, Outcome, SnapshotError, SnapshotFile};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::SnapshotResponse;
 use tenet_runtime::background;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
+
+/// Pieces of a snapshot that wait to be sent.
+pub(crate) const SNAPSHOT_STEPS_WAITING_MAX: usize = 2;
 
 /// The error of a client that did not read its snapshot.
 const CLIENT_STALLED: &str = "snapshot aborted: the client read nothing of it for too long";

@@ -3,7 +3,6 @@
 //! The two steps are apart, so that the caller can still give up when it has seen what the start
 //! would do. Until the second, nothing but a takeover has changed the directory.
 
-use crate::leases::LISTINGS_MAX;
 use crate::node::{ETCD_CLUSTER_VERSION, Node, Parts};
 use crate::options::Options;
 use crate::reads::{ColdReads, KeptViews};
@@ -11,6 +10,7 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tenet_base::limits::LISTINGS_MAX;
 use tenet_base::{Clock as _, limits};
 use tenet_datadir::{DataDir, StartError};
 use tenet_disk::{Pacer, RealDisk, Roots};

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 use tenet_api::{Call, Pieces, WatchStream};
 use tenet_base::Revision;
-use tenet_base::limits::WATCH_STEP_WATCHERS;
+use tenet_base::sizes::WATCH_STEP_WATCHERS;
 use tenet_member::{LongEvents, LongResponses, Pulled, WatchSession};
 use tenet_proto::etcdserverpb::WatchRequest;
 use tenet_proto::{ApiError, Parted};

@@ -5,6 +5,7 @@
 
 use crate::metrics::PeerCounts;
 use crate::network;
+use crate::snapshot::PEER_SNAPSHOT_UNREAD_MS;
 use bytes::{Bytes, BytesMut};
 use futures_core::Stream;
 use http_body::{Body, Frame};
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits::{PEER_PARTIAL_BYTES_MAX, PEER_SNAPSHOT_UNREAD_MS};
+use tenet_base::limits::PEER_PARTIAL_BYTES_MAX;
 use tenet_proto::peer::Form;
 use tokio::time::timeout;
 

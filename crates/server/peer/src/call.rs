@@ -15,8 +15,11 @@ use http::{HeaderMap, HeaderValue, Request, StatusCode};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{PEER_IDLE_CONNECTIONS_MAX, PEER_SILENCE_MS};
+use tenet_base::sizes::PEER_SILENCE_MS;
 use tokio::time::timeout;
+
+/// Idle connections kept for each address of a member.
+const PEER_IDLE_CONNECTIONS_MAX: usize = 16;
 
 /// Idle time after which a connection is not reused: a second less than the timeout of the server.
 const IDLE_MAX: Duration = Duration::from_millis(PEER_SILENCE_MS - 1_000);

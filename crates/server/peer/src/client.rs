@@ -16,7 +16,6 @@ use http::{Method, Request, StatusCode};
 use prost::Message as _;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits::PEER_RESPONSE_BYTES_MAX;
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
 use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
@@ -29,6 +28,9 @@ use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH, decode_renewals, encode_rene
 use tenet_proto::tenetpb::SelfReport;
 use tenet_tls::ClientTls;
 use tokio::sync::Semaphore;
+
+/// Largest response to a member's request: the keys of a lease.
+const PEER_RESPONSE_BYTES_MAX: usize = 100 * 1024 * 1024;
 
 /// The members of a cluster, as a peer knows them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,13 +13,15 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tenet_base::limits::{
-    PEER_CHUNK_BYTES, PEER_HEARTBEAT_MS, PEER_QUEUE_BYTES_MAX, PEER_QUEUE_MESSAGES_MAX,
-};
+use tenet_base::limits::{PEER_QUEUE_BYTES_MAX, PEER_QUEUE_MESSAGES_MAX};
+use tenet_base::sizes::PEER_CHUNK_BYTES;
 use tenet_proto::peer::{AppendEncoder, append, message};
 use tenet_proto::raftpb::Message;
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+
+/// Time after which an idle stream sends a heartbeat.
+const PEER_HEARTBEAT_MS: u64 = 1_666;
 
 /// The kind of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

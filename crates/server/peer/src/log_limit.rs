@@ -4,7 +4,11 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::{Duration, Instant};
-use tenet_base::limits::{PEER_LOG_AGAIN_MS, PEER_LOG_MESSAGES_MAX};
+
+/// Time after which the same error with a member is logged again.
+pub(crate) const PEER_LOG_AGAIN_MS: u64 = 30_000;
+/// Different errors with members that are remembered as logged. Further ones are logged each time.
+const PEER_LOG_MESSAGES_MAX: usize = 256;
 
 /// Remembers recent messages and when they were logged.
 #[derive(Debug, Default)]

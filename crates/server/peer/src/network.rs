@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
-use tenet_base::limits::PEER_SILENCE_MS;
+use tenet_base::sizes::PEER_SILENCE_MS;
 
 static IN_USE: OnceLock<Network> = OnceLock::new();
 

@@ -12,11 +12,13 @@ use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Method, Request, StatusCode};
 use prost::Message as _;
 use std::sync::Arc;
-use tenet_base::limits::{
-    PEER_POSTS_MAX, PEER_POSTS_WAITING_MAX, PEER_QUEUE_BYTES_MAX, PEER_REQUEST_BYTES_MAX,
-};
+use tenet_base::limits::{PEER_QUEUE_BYTES_MAX, PEER_REQUEST_BYTES_MAX};
+use tenet_base::sizes::PEER_POSTS_WAITING_MAX;
 use tenet_proto::raftpb::Message;
 use tokio::sync::Mutex;
+
+/// Messages that are posted to one member at once.
+const PEER_POSTS_MAX: usize = 4;
 
 /// etcd's name for it in log lines.
 const NAME: &str = "pipeline";

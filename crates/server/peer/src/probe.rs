@@ -10,8 +10,11 @@ use http::{Request, StatusCode, Uri};
 use jiff::Timestamp;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenet_base::limits::{PEER_PROBE_INTERVAL_MS, PEER_REQUEST_BYTES_MAX};
+use tenet_base::limits::PEER_REQUEST_BYTES_MAX;
 use tokio::time::{Instant as Due, sleep_until};
+
+/// Time between two probes of a member.
+const PEER_PROBE_INTERVAL_MS: u64 = 4_000;
 
 /// Interval of reports while probes succeed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);

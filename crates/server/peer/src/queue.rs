@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
-use tenet_base::limits::PEER_ENTRY_OVERHEAD_BYTES;
+use tenet_base::sizes::PEER_ENTRY_OVERHEAD_BYTES;
 use tenet_proto::raftpb::Message;
 use tokio::sync::mpsc;
 

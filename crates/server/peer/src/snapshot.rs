@@ -18,15 +18,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits::{
-    PEER_REQUEST_BYTES_MAX, PEER_SNAPSHOT_ANSWER_MS, PEER_SNAPSHOT_PAUSE_MS,
-    PEER_SNAPSHOT_UNREAD_MS,
-};
+use tenet_base::limits::PEER_REQUEST_BYTES_MAX;
 use tenet_proto::peer::Form;
 use tenet_proto::peer::snapshot::encode_head;
 use tenet_proto::raftpb::Message;
 use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep};
+
+/// Time without progress after which a snapshot for a member is broken off by its sender, and one of
+/// entries also by its receiver.
+pub(crate) const PEER_SNAPSHOT_UNREAD_MS: u64 = 30_000;
+/// Time after which a pause in the data of a snapshot is logged: a member of etcd's gives up after
+/// `PEER_SILENCE_MS`.
+const PEER_SNAPSHOT_PAUSE_MS: u64 = 2_000;
+/// Time for a member to respond after it has received all of a snapshot.
+const PEER_SNAPSHOT_ANSWER_MS: u64 = 300_000;
 
 /// The content of a snapshot in pieces, or why the rest could not be generated.
 pub type DatabaseStream = Pin<Box<dyn Stream<Item = Result<Bytes, String>> + Send>>;

@@ -11,7 +11,7 @@ use tenet_api::{
     OverviewService, Rpc, ServerStream, Status, Unary,
 };
 use tenet_base::ids::MemberId;
-use tenet_base::limits;
+use tenet_base::sizes::RANGE_WHOLE_BYTES;
 use tenet_client::{Client, LeaderWatch, Responses};
 use tenet_proto::etcdserverpb as pb;
 use tenet_proto::{Code, Versions};
@@ -139,7 +139,7 @@ impl KvService for Proxy {
             answer = client.range(request).await.map_err(status)?;
         }
         let values = answer.kvs.iter().map(|kv| kv.value.len());
-        Ok(match values.sum::<usize>() <= limits::RANGE_WHOLE_BYTES {
+        Ok(match values.sum::<usize>() <= RANGE_WHOLE_BYTES {
             true => Opened::Whole(answer),
             false => Opened::Long(Box::new(Received::response(answer))),
         })

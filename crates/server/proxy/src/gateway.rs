@@ -8,6 +8,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
+use tenet_base::sizes::CLIENT_CONNECT_TIMEOUT_MS;
 use tenet_cli::go::GoDuration;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -160,7 +161,7 @@ impl Gateway {
 impl Member {
     async fn connect(&self) -> Result<TcpStream, String> {
         let connecting = tenet_dial::connect(&self.target.host, self.target.port);
-        let patience = Duration::from_millis(tenet_base::limits::CLIENT_CONNECT_TIMEOUT_MS);
+        let patience = Duration::from_millis(CLIENT_CONNECT_TIMEOUT_MS);
         match tokio::time::timeout(patience, connecting).await {
             Ok(connected) => connected.map_err(|error| error.to_string()),
             Err(_) => Err("timed out".to_owned()),

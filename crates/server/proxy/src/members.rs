@@ -9,12 +9,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits;
 use tenet_client::{Client, Error, KeyRange, Session, Update, WatchError, WatchOptions};
 use tenet_proto::etcdserverpb::{Member, PutRequest, RangeRequest};
 use tenet_proto::mvccpb::event::EventType;
 use tenet_proto::mvccpb::{Event, KeyValue};
 use tokio::task::JoinSet;
+
+/// Pause before a proxy registers itself again, or looks for other proxies again.
+const PROXY_REGISTER_WAIT_MS: u64 = 1_000;
 
 /// Where and for how long a proxy registers itself.
 #[derive(Clone, Debug)]
@@ -114,7 +116,7 @@ async fn register(client: Client, address: String, registration: Registration) {
             }
             Err(error) => tracing::warn!(%error, "failed to create a session"),
         }
-        tokio::time::sleep(Duration::from_millis(limits::PROXY_REGISTER_WAIT_MS)).await;
+        tokio::time::sleep(Duration::from_millis(PROXY_REGISTER_WAIT_MS)).await;
     }
 }
 
@@ -150,7 +152,7 @@ async fn observe(client: Client, range: KeyRange, registered: Arc<Registered>) {
         if let Err(error) = observe_once(&client, &range, &registered).await {
             tracing::warn!(%error, "failed to watch the registered proxies");
         }
-        tokio::time::sleep(Duration::from_millis(limits::PROXY_REGISTER_WAIT_MS)).await;
+        tokio::time::sleep(Duration::from_millis(PROXY_REGISTER_WAIT_MS)).await;
     }
 }
 

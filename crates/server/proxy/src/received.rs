@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use std::iter::Peekable;
 use tenet_api::{LongResponse, Messages, NextPiece, Pieces, Status};
-use tenet_base::limits::READ_BYTES_MAX;
+use tenet_base::sizes::READ_BYTES_MAX;
 use tenet_client::{Error, RangeStream};
 use tenet_proto::etcdserverpb::RangeResponse;
 use tenet_proto::mvccpb::KeyValue;

@@ -1,8 +1,11 @@
 //! Moves long work that needs no order from the thread of an actor to a blocking thread.
 
-use tenet_base::limits::LONG_WORK_HANDED_OVER_MAX;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
+
+/// Exports, lists of a lease's keys and ends of large watch streams that run on blocking threads. The thread that
+/// has a further one does it itself.
+const LONG_WORK_HANDED_OVER_MAX: usize = 64;
 
 /// Gives `work` to a blocking thread, or does it at once if too much is under way.
 pub fn hand_over_long(work: impl FnOnce() + Send + 'static) {

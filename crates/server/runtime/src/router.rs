@@ -6,7 +6,7 @@ use crate::mailbox::Mailbox;
 use crate::mailboxes::{Mail, unpack};
 use std::sync::Arc;
 use std::task::Wake;
-use tenet_base::limits;
+use tenet_base::sizes::WATCH_COSTLY_PLACES_MIN;
 use tenet_member::WatchHub;
 
 /// The mailbox of the router. Its messages say nothing.
@@ -29,7 +29,7 @@ impl Wake for RouterMailbox {
 }
 
 pub(crate) fn run_router(hub: &WatchHub, mailbox: &Arc<RouterMailbox>) {
-    hub.set_router(Arc::clone(mailbox).into(), limits::WATCH_COSTLY_PLACES_MIN);
+    hub.set_router(Arc::clone(mailbox).into(), WATCH_COSTLY_PLACES_MIN);
     let mut mail = Vec::new();
     loop {
         mailbox.0.receive(&mut mail, None);

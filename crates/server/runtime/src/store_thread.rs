@@ -8,7 +8,7 @@ use crate::mailboxes::{Mail, Mailboxes, unpack};
 use crate::metrics::Metrics;
 use crate::waiter::TaskWaiter;
 use std::time::{Duration, Instant};
-use tenet_base::limits::SPACE_LOOK_MS;
+use tenet_base::sizes::SPACE_LOOK_MS;
 use tenet_disk::{Pacer, RealDisk};
 use tenet_member::{
     Abandoned, ApplyInput, CompletedJob, Keeper, KeeperInput, KeeperOutputs, SpaceReport,

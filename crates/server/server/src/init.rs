@@ -7,10 +7,15 @@ use rustix::process::{Resource, getrlimit};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use tenet_base::limits::{DESCRIPTOR_TABLE_ENTRIES, PEER_THREADS_MAX};
 use tenet_cli::log::{Entry, Level};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Threads for the connections between members, if there are as many cores: one for each peer in a
+/// cluster of five.
+const PEER_THREADS_MAX: usize = 4;
+/// Descriptors for which the kernel's table has room from the start, at 8 bytes each. It can grow further.
+const DESCRIPTOR_TABLE_ENTRIES: u64 = 32 * 1024;
 
 /// Notifies systemd that clients are served, and logs it.
 pub(crate) fn notify() {

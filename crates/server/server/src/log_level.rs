@@ -14,9 +14,12 @@ use serde_json::{Value, json};
 use std::error::Error;
 use std::time::Duration;
 use tenet_api::Caller;
-use tenet_base::limits::{HTTP_HEADER_SECONDS, LOG_LEVEL_BYTES_MAX};
+use tenet_base::sizes::HTTP_HEADER_SECONDS;
 use tenet_cli::log::Level;
 use tokio::time::timeout;
+
+/// Bytes of a request to change the level of the log.
+const LOG_LEVEL_BYTES_MAX: usize = 1024;
 
 pub(crate) const PATH: &str = "/config/local/log";
 

@@ -29,6 +29,13 @@ use {
     tenet_web::{Audience, Web},
 };
 
+/// Time for calls to finish after the process was asked to stop; the remaining ones are cancelled.
+pub(crate) const DRAIN_MS: u64 = 2_000;
+/// Time for a leadership transfer, before anything else stops.
+const LEADERSHIP_TRANSFER_MS: u64 = 5_000;
+/// Time for the member to stop after the transfer of leadership; then the process ends in any case.
+const STOP_MS: u64 = 2_500;
+
 /// Why the server stops.
 pub(crate) enum Ending {
     Signal(Received),
@@ -176,16 +183,14 @@ impl<'a> Running<'a> {
             }
         }
         log::write(&self.about("closing etcd server"));
-        let transfer = Duration::from_millis(limits::LEADERSHIP_TRANSFER_MS);
+        let transfer = Duration::from_millis(LEADERSHIP_TRANSFER_MS);
         self.peers.transfer_leadership(transfer).await;
         let closed = self.about("closed etcd server");
-        self.serving
-            .stop(Duration::from_millis(limits::DRAIN_MS))
-            .await;
-        let stopped = timeout(Duration::from_millis(limits::STOP_MS), self.node.stop()).await;
+        self.serving.stop(Duration::from_millis(DRAIN_MS)).await;
+        let stopped = timeout(Duration::from_millis(STOP_MS), self.node.stop()).await;
         if stopped.is_err() {
             let text = "timed out waiting for the member to stop; exiting anyway";
-            log::write(&Entry::new(Level::Warn, text).with("timeout-ms", limits::STOP_MS));
+            log::write(&Entry::new(Level::Warn, text).with("timeout-ms", STOP_MS));
         }
         self.peers.disconnect();
         if let Some(audit_log) = self.audit_log.take() {

@@ -12,10 +12,15 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits::{TLS_HANDSHAKE_SECONDS, TLS_REFUSED_BYTES_MAX, TLS_REFUSED_SECONDS};
+use tenet_base::limits::TLS_HANDSHAKE_SECONDS;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+/// Time for a rejected caller to read the reason and to close the connection.
+const TLS_REFUSED_SECONDS: u64 = 1;
+/// Bytes that a rejected caller may send before its connection is closed.
+const TLS_REFUSED_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Accepts TLS connections.
 #[derive(Clone)]

@@ -18,6 +18,7 @@ use rustls::{InconsistentKeys, SignatureScheme};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use tenet_base::sizes::TLS_FILE_BYTES_MAX;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 /// A certificate with its key, and the files that they come from.
@@ -244,7 +245,7 @@ pub(crate) fn contents(path: &Path) -> Result<Vec<u8>, TlsError> {
         error,
     };
     let len = std::fs::metadata(path).map_err(failed)?.len();
-    if len > tenet_base::limits::TLS_FILE_BYTES_MAX {
+    if len > TLS_FILE_BYTES_MAX {
         return Err(TlsError::Contents {
             path: path.to_owned(),
             reason: format!("it has {len} bytes, which is too large for a file of certificates"),

@@ -7,11 +7,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_api::metrics::{Collectors, Page};
-use tenet_base::limits::{
-    CONNECTIONS_LOG_AGAIN_SECONDS, DESCRIPTOR_QUOTA_BYTES, DESCRIPTORS_RESERVED,
-    DESCRIPTORS_STORE_SHARE, LISTENER_OWN_CONNECTIONS,
-};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// File descriptors reserved for the member itself; the store and client connections share the rest.
+const DESCRIPTORS_RESERVED: u64 = 150;
+/// Bytes of the quota for which the store gets a descriptor: half a file, since old and new files are
+/// open together while a snapshot is sent or received.
+const DESCRIPTOR_QUOTA_BYTES: u64 = tenet_base::sizes::STORE_FLUSH_BYTES / 2;
+/// At most one in so many descriptors is reserved for the store.
+const DESCRIPTORS_STORE_SHARE: u64 = 4;
+/// Connections of each listener beyond those that all share; part of `DESCRIPTORS_RESERVED`.
+const LISTENER_OWN_CONNECTIONS: usize = 8;
+/// Time after which a full listener is logged again.
+const CONNECTIONS_LOG_AGAIN_SECONDS: u64 = 30;
 
 /// The maximum number of client connections: the limit of file descriptors minus those reserved for
 /// internal use.

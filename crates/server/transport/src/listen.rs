@@ -8,11 +8,13 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tenet_base::limits::SOCKET_UNSENT_BYTES;
 use tenet_cli::go::{Url, error_words};
 use tenet_tls::ServerStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+
+/// Bytes that the socket of a client's connection takes beyond those that it can send at once.
+const SOCKET_UNSENT_BYTES: u32 = 128 * 1024;
 
 /// TCP keepalive interval.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);

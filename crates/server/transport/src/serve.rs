@@ -22,11 +22,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenet_api::metrics::Collectors;
 use tenet_api::{Backend, Caller, Front};
-use tenet_base::limits;
 use tenet_tls::ServerTls;
 use tokio::io::AsyncReadExt;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
+
+/// Time for a new connection to send its protocol preface.
+const CONNECTION_PREFACE_SECONDS: u64 = 120;
 
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -328,7 +330,7 @@ impl ProtocolDetector {
 }
 
 async fn sniff_in_time(connection: &mut Connection) -> Option<Protocol> {
-    let wait = Duration::from_secs(limits::CONNECTION_PREFACE_SECONDS);
+    let wait = Duration::from_secs(CONNECTION_PREFACE_SECONDS);
     timeout(wait, sniff(connection)).await.ok()?.ok()
 }
 

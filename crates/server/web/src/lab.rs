@@ -15,7 +15,10 @@ use http_body_util::{BodyExt, Limited};
 use serde_json::json;
 use std::error::Error;
 use std::time::Duration;
-use tenet_base::limits;
+use tenet_base::sizes::{
+    HTTP_HEADER_SECONDS, LAB_ACTIONS_MAX, LAB_END_MS_MAX, LAB_EVENTS_MAX, LAB_INPUT_BYTES_MAX,
+    LAB_TEXT_BYTES_MAX, LAB_WORLD_STEPS_MAX,
+};
 use tenet_lab::{Input, MEMBERS_MAX};
 use tokio::time::timeout;
 
@@ -67,8 +70,8 @@ impl Lab {
             return refusal(StatusCode::UNSUPPORTED_MEDIA_TYPE, why);
         }
         let gzip = takes_gzip(request.headers());
-        let body = Limited::new(request.into_body(), limits::LAB_INPUT_BYTES_MAX).collect();
-        let patience = Duration::from_secs(limits::HTTP_HEADER_SECONDS);
+        let body = Limited::new(request.into_body(), LAB_INPUT_BYTES_MAX).collect();
+        let patience = Duration::from_secs(HTTP_HEADER_SECONDS);
         let input = match timeout(patience, body).await {
             Ok(Ok(body)) => body.to_bytes(),
             Ok(Err(error)) => {
@@ -104,11 +107,11 @@ impl Lab {
 fn limits() -> serde_json::Value {
     json!({
         "members": MEMBERS_MAX,
-        "actions": limits::LAB_ACTIONS_MAX,
-        "end_ms": limits::LAB_END_MS_MAX,
-        "events": limits::LAB_EVENTS_MAX,
-        "text_bytes": limits::LAB_TEXT_BYTES_MAX,
-        "input_bytes": limits::LAB_INPUT_BYTES_MAX,
-        "world_steps": limits::LAB_WORLD_STEPS_MAX,
+        "actions": LAB_ACTIONS_MAX,
+        "end_ms": LAB_END_MS_MAX,
+        "events": LAB_EVENTS_MAX,
+        "text_bytes": LAB_TEXT_BYTES_MAX,
+        "input_bytes": LAB_INPUT_BYTES_MAX,
+        "world_steps": LAB_WORLD_STEPS_MAX,
     })
 }

@@ -12,7 +12,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits;
+use tenet_base::sizes::{HTTP_HEADER_SECONDS, LAB_INPUT_BYTES_MAX};
 use tenet_cli::flag::{Flag, Group, Kind};
 use tenet_cli::go_flags::ParseError;
 use tenet_cli::settings::Settings;
@@ -20,6 +20,9 @@ use tenet_cli::{help, posix_flags};
 use tenet_lab::{Input, Trace};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
+
+/// Connections to the lab when it runs without a server.
+const LAB_CONNECTIONS_MAX: usize = 100;
 
 static LISTEN: Flag = Flag::new(
     "listen",
@@ -100,7 +103,7 @@ fn wrong_usage(text: &str) -> ExitCode {
 /// not slowed down.
 fn trace_of(file: &str) -> Result<Trace, String> {
     let mut input = Vec::new();
-    let most = limits::LAB_INPUT_BYTES_MAX as u64 + 1;
+    let most = LAB_INPUT_BYTES_MAX as u64 + 1;
     let read = match file {
         "-" => io::stdin().lock().take(most).read_to_end(&mut input),
         path => std::fs::File::open(path).and_then(|file| file.take(most).read_to_end(&mut input)),
@@ -190,7 +193,7 @@ fn open_browser(url: &str) {
 
 async fn accept(listener: TcpListener) -> Result<(), String> {
     let lab = Arc::new(Lab::default());
-    let permits = Arc::new(Semaphore::new(limits::LAB_CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(LAB_CONNECTIONS_MAX));
     loop {
         let permit = permits.clone().acquire_owned().await;
         let (socket, _): (_, SocketAddr) = match listener.accept().await {
@@ -212,7 +215,7 @@ async fn accept(listener: TcpListener) -> Result<(), String> {
             // An error ends only this connection. The page opens a new one.
             let _ = hyper::server::conn::http1::Builder::new()
                 .timer(TokioTimer::new())
-                .header_read_timeout(Duration::from_secs(limits::HTTP_HEADER_SECONDS))
+                .header_read_timeout(Duration::from_secs(HTTP_HEADER_SECONDS))
                 .serve_connection(TokioIo::new(socket), service)
                 .await;
             drop(permit);

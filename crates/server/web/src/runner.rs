@@ -10,6 +10,9 @@ use tokio::process::Command;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+/// Time limit for computing a run.
+const LAB_RUN_SECONDS: u64 = 10;
+
 /// Why a run has no trace.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
@@ -48,7 +51,7 @@ impl Runner {
         let _admitted = self.admitted.try_acquire().map_err(|_| RunError::Busy)?;
         let _running = self.running.acquire().await.map_err(|_| RunError::Busy)?;
         let run = compute(input, gzip);
-        let seconds = limits::LAB_RUN_SECONDS;
+        let seconds = LAB_RUN_SECONDS;
         match timeout(Duration::from_secs(seconds), run).await {
             Ok(ended) => ended,
             Err(_) => Err(RunError::Time(seconds)),

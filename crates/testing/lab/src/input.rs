@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tenet_base::limits::{
+use tenet_base::sizes::{
     LAB_ACTIONS_MAX, LAB_END_MS_MAX, LAB_INPUT_BYTES_MAX, LAB_TEXT_BYTES_MAX, LAB_WORLD_STEPS_MAX,
 };
 use thiserror::Error;

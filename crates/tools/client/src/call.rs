@@ -7,7 +7,6 @@ use std::future::Future;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use tenet_base::limits;
 use tenet_proto::prost::Message;
 use tenet_proto::{ApiError, Code};
 use tokio::time::Instant;
@@ -49,6 +48,9 @@ macro_rules! call {
     };
 }
 pub(crate) use call;
+
+/// Wait of the client between two rounds of attempts.
+const CLIENT_RETRY_WAIT_MS: u64 = 25;
 
 /// An attempt that got no response.
 struct Failed {
@@ -293,7 +295,7 @@ impl Client {
     fn wait_before(&self, attempt: u32) -> Duration {
         let quorum = self.shared.pool.len() / 2 + 1;
         if (attempt as usize).is_multiple_of(quorum) {
-            jitter(Duration::from_millis(limits::CLIENT_RETRY_WAIT_MS), 0.1)
+            jitter(Duration::from_millis(CLIENT_RETRY_WAIT_MS), 0.1)
         } else {
             Duration::ZERO
         }

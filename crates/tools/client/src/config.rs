@@ -4,10 +4,16 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tenet_base::limits;
 use tenet_tls::ClientTls;
 
 use crate::{Peer, Status};
+
+/// Largest request that the client sends (etcdctl's `--max-request-bytes` 0).
+const CLIENT_SEND_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Largest response that the client accepts (etcdctl's `--max-recv-bytes` 0).
+const CLIENT_RECEIVE_BYTES_MAX: usize = (1 << 31) - 1;
+/// Attempts of the client for one call.
+const CLIENT_ATTEMPTS_MAX: u32 = 100;
 
 /// The settings of a [`Client`](crate::Client). [`Config::new`] gives etcd's defaults.
 #[derive(Clone)]
@@ -39,9 +45,9 @@ impl Config {
             endpoints: endpoints.into_iter().map(Into::into).collect(),
             tls: None,
             keep_alive: None,
-            send_bytes_max: limits::CLIENT_SEND_BYTES_MAX,
-            receive_bytes_max: limits::CLIENT_RECEIVE_BYTES_MAX,
-            attempts_max: limits::CLIENT_ATTEMPTS_MAX,
+            send_bytes_max: CLIENT_SEND_BYTES_MAX,
+            receive_bytes_max: CLIENT_RECEIVE_BYTES_MAX,
+            attempts_max: CLIENT_ATTEMPTS_MAX,
             credentials: None,
             observer: None,
         }

@@ -7,14 +7,19 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use tenet_base::sizes::CLIENT_STREAM_WAIT_MS;
 
-use tenet_base::limits;
 use tenet_proto::Code;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::transport::Channel;
 use crate::{Client, Status};
+
+/// Requests on a stream of the client that are not written yet.
+const CLIENT_STREAM_QUEUE_MAX: usize = 64;
+/// Longest wait of the client before it opens a broken stream again.
+const CLIENT_STREAM_WAIT_MS_MAX: u64 = 5_000;
 
 /// The result of a streaming method of a generated client.
 pub(crate) type Opened<A> = Result<tonic::Response<tonic::Streaming<A>>, tonic::Status>;
@@ -45,7 +50,7 @@ impl<Q: Send + 'static, A: Send + 'static> Duplex<Q, A> {
         F: FnOnce(Channel, tonic::Request<ReceiverStream<Q>>) -> R + Send + 'static,
         R: Future<Output = Opened<A>> + Send,
     {
-        let (sender, receiver) = mpsc::channel(limits::CLIENT_STREAM_QUEUE_MAX);
+        let (sender, receiver) = mpsc::channel(CLIENT_STREAM_QUEUE_MAX);
         let opener = client.clone();
         let opening = async move {
             let channel = opener.channel(method).await;
@@ -117,8 +122,8 @@ impl ReopenWait {
     }
 
     pub(crate) fn next(&mut self) -> std::time::Duration {
-        let longest = limits::CLIENT_STREAM_WAIT_MS_MAX;
-        let base = limits::CLIENT_STREAM_WAIT_MS.saturating_mul(1 << self.failures.min(16));
+        let longest = CLIENT_STREAM_WAIT_MS_MAX;
+        let base = CLIENT_STREAM_WAIT_MS.saturating_mul(1 << self.failures.min(16));
         self.failures = self.failures.saturating_add(1);
         crate::transport::jitter(std::time::Duration::from_millis(base.min(longest)), 0.2)
     }
@@ -141,7 +146,7 @@ mod tests {
     fn waits_grow_to_a_limit_and_begin_anew_after_success() {
         let mut wait = ReopenWait::default();
         let waits: Vec<u128> = (0..20).map(|_| wait.next().as_millis()).collect();
-        let limit = u128::from(limits::CLIENT_STREAM_WAIT_MS_MAX);
+        let limit = u128::from(CLIENT_STREAM_WAIT_MS_MAX);
         assert!(waits[0] < waits[2] && waits[2] < waits[19], "{waits:?}");
         assert!((limit / 2..limit * 2).contains(&waits[19]), "{waits:?}");
         wait.reset();

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tenet_base::limits;
 use tenet_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
@@ -20,6 +19,13 @@ use crate::duplex::{Duplex, ReopenWait, is_transient};
 use crate::schedule::RenewalSchedule;
 use crate::services::lease_client::LeaseClient;
 use crate::{Client, Error, Status};
+
+/// Time that the client allows for the first renewal of a lease whose time to live it does not
+/// know.
+const CLIENT_KEEP_ALIVE_FIRST_MS: u64 = 5_000;
+/// Responses of one lease's keep-alive that the client keeps for a caller that does not read. Later
+/// ones are dropped; the lease is still renewed.
+const CLIENT_KEEP_ALIVE_RESPONSES_MAX: usize = 16;
 
 /// Keeps a lease alive as long as this value exists. Dropping it lets the lease expire.
 ///
@@ -123,13 +129,13 @@ impl Client {
     /// Keeps a lease alive in the background, starting now.
     #[must_use]
     pub fn keep_alive(&self, lease: i64) -> LeaseKeepAlive {
-        let limit = Duration::from_millis(limits::CLIENT_KEEP_ALIVE_FIRST_MS);
+        let limit = Duration::from_millis(CLIENT_KEEP_ALIVE_FIRST_MS);
         self.keep_alive_until(lease, Instant::now() + limit)
     }
 
     /// Keeps a lease alive that is known not to expire before `deadline`.
     pub(crate) fn keep_alive_until(&self, lease: i64, deadline: Instant) -> LeaseKeepAlive {
-        let (sender, answers) = mpsc::channel(limits::CLIENT_KEEP_ALIVE_RESPONSES_MAX);
+        let (sender, answers) = mpsc::channel(CLIENT_KEEP_ALIVE_RESPONSES_MAX);
         let listener = Arc::new(Listener::new(sender));
         let renewer = self.shared.renewer.clone();
         renewer.add(self, lease, listener.clone(), deadline);

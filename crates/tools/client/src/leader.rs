@@ -4,7 +4,6 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tenet_base::limits;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest};
 use tokio::task::AbortHandle;
@@ -12,6 +11,9 @@ use tokio::time::Instant;
 
 use crate::duplex::ReopenWait;
 use crate::{Client, watch};
+
+/// Time without a leader on any endpoint after which the client reports that there is none.
+const CLIENT_LEADER_LOST_MS: u64 = 3_000;
 
 /// Whether the cluster has a leader. The stream for it closes when this value is dropped.
 #[derive(Debug)]
@@ -40,7 +42,7 @@ impl LeaderWatch {
     #[must_use]
     pub fn has_leader(&self) -> bool {
         let lost = *self.lost.lock().unwrap_or_else(PoisonError::into_inner);
-        let patience = Duration::from_millis(limits::CLIENT_LEADER_LOST_MS);
+        let patience = Duration::from_millis(CLIENT_LEADER_LOST_MS);
         lost.is_none_or(|since| since.elapsed() < patience)
     }
 }

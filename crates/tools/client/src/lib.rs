@@ -69,7 +69,6 @@ mod token;
 mod transport;
 mod watch;
 
-pub use client::Client;
 pub use concurrency::{ConcurrencyError, Leader, Leadership, Lock, Session};
 pub use config::{Config, ConfigError, Credentials, FailedAttempt, KeepAlive, Observer};
 pub use error::{Error, Status};
@@ -80,7 +79,6 @@ pub use range::KeyRange;
 pub use responses::Responses;
 pub use snapshot::Snapshot;
 pub use srv::{DiscoveredMember, DiscoveryError, discover};
-pub use tenet_base::limits::CLIENT_WATCH_BUFFER_BYTES_MAX as WATCH_BUFFER_BYTES_MAX;
 pub use tenet_dns::{LookupError, SrvRecord};
 pub use transport::Peer;
 pub use watch::{Update, Watch, WatchError, WatchOptions};
@@ -95,6 +93,10 @@ pub use tenet_proto::tenetpb as insight_proto;
 pub use tenet_proto::v3electionpb as election_proto;
 /// The messages of the Lock service.
 pub use tenet_proto::v3lockpb as lock_proto;
+
+/// Bytes of updates that a watch of the client keeps for a caller that does not read. Beyond that
+/// the watch is cancelled on the server, and continued where it stopped once half of them are read.
+pub const WATCH_BUFFER_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Generated: the client side of the services.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub)]

@@ -11,13 +11,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tenet_base::limits;
 use tenet_proto::Code;
 use tenet_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::sync::{Notify, oneshot};
 
 use crate::duplex::{ReopenWait, is_transient};
 use crate::{Client, Error, Status, keep_alive};
+
+/// Time without renewals after which the client closes the stream for those that callers ask for.
+const CLIENT_RENEWALS_IDLE_MS: u64 = 10_000;
 
 type Caller = oneshot::Sender<Result<LeaseKeepAliveResponse, Error>>;
 
@@ -98,7 +100,7 @@ impl Renewals {
 
     /// Renews leases over one stream. Returns its failure, or `None` if there was nothing to renew.
     async fn serve(&self, client: &Client, wait: &mut ReopenWait) -> Option<Status> {
-        let idle_max = Duration::from_millis(limits::CLIENT_RENEWALS_IDLE_MS);
+        let idle_max = Duration::from_millis(CLIENT_RENEWALS_IDLE_MS);
         let mut stream = keep_alive::open(client, false);
         loop {
             let (has_request, is_idle) = {

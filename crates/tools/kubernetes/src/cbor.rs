@@ -7,7 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use ciborium::Value as Cbor;
 use ciborium::de::{Error, from_reader_with_recursion_limit};
 use serde_json::{Number, Value};
-use tenet_base::limits::KUBERNETES_DEPTH_MAX;
+
+/// Depth of nested parts of an object of Kubernetes that is decoded.
+pub(crate) const KUBERNETES_DEPTH_MAX: usize = 100;
 
 /// The tag "self-described CBOR", with which each object begins.
 pub(crate) const MAGIC: &[u8] = b"\xd9\xd9\xf7";

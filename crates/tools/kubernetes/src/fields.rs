@@ -1,13 +1,13 @@
 //! Turns messages into JSON by the table of types, as Go's encoder does: which fields are left out,
 //! and what empty ones look like.
 
+use crate::cbor::KUBERNETES_DEPTH_MAX;
 use crate::error::ObjectError;
 use crate::special;
 use crate::types::{Field, Shape, Types};
 use crate::wire::{Message, Wire, text};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value};
-use tenet_base::limits::KUBERNETES_DEPTH_MAX;
 
 /// Decodes messages, and counts how deep it is.
 #[derive(Clone, Copy)]

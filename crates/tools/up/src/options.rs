@@ -3,11 +3,13 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use tenet_base::limits::UP_MEMBERS_MAX;
 use tenet_cli::flag::{Flag, Group, Kind};
 use tenet_cli::go_flags::ParseError;
 use tenet_cli::settings::Settings;
 use tenet_cli::{help, posix_flags};
+
+/// Members of a local cluster (`tenet up`): each is named by one digit.
+const UP_MEMBERS_MAX: usize = 9;
 
 static MEMBERS: Flag = Flag::new(
     "members",

@@ -3,7 +3,6 @@
 use std::io::{self, BufRead as _, Read as _};
 use std::time::Duration;
 
-use tenet_base::limits::UP_COMMANDS_MAX;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 
@@ -15,6 +14,9 @@ use crate::place::Place;
 use crate::relay::{self, End};
 use crate::screen::Screen;
 use crate::status;
+
+/// Commands of a person or a script that wait for the supervisor of the cluster.
+const UP_COMMANDS_MAX: usize = 16;
 
 /// How often the processes are checked.
 const LOOK: Duration = Duration::from_millis(100);

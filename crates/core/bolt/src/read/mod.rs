@@ -9,12 +9,15 @@ mod walk;
 
 use crate::error::{BoltError, SourceError};
 use crate::format::{HEADER_BYTES, META_BYTES, Meta, PAGE_BYTES_MAX, PAGE_BYTES_MIN};
+use crate::read::walk::BOLT_DEPTH_MAX;
 pub use ahead::ReadAhead;
 use bytes::Bytes;
 use page::Page;
 use std::fmt;
-use tenet_base::limits::{BOLT_DEPTH_MAX, BOLT_ERRORS_MAX};
 pub use walk::{Bucket, Content, Entry, Walk};
+
+/// Errors in a bbolt file after which its check stops.
+const BOLT_ERRORS_MAX: usize = 1_000;
 
 /// The bytes of a file.
 pub trait Source {

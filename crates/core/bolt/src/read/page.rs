@@ -4,7 +4,10 @@ use super::{Db, Source};
 use crate::error::BoltError;
 use crate::format::{BRANCH, ELEMENT_BYTES, Fields, HEADER_BYTES, Header, IS_BUCKET, LEAF};
 use bytes::Bytes;
-use tenet_base::limits::BOLT_PAGE_BYTES_MAX;
+
+/// Largest page of a bbolt file, overflow included, that the reader accepts: one with the largest
+/// record and its neighbours.
+const BOLT_PAGE_BYTES_MAX: usize = 1 << 30;
 
 /// A page of elements.
 #[derive(Clone, Debug)]

@@ -6,7 +6,10 @@ use crate::error::BoltError;
 use crate::format::{BUCKET_BYTES, Fields};
 use bytes::Bytes;
 use std::fmt;
-use tenet_base::limits::BOLT_DEPTH_MAX;
+
+/// Pages from the root of a bucket to an entry, and nested buckets, in a bbolt file. The tree of a
+/// billion entries has 8 levels.
+pub(crate) const BOLT_DEPTH_MAX: usize = 32;
 
 /// The position of a bucket's entries.
 #[derive(Clone, Debug)]

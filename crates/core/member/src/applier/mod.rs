@@ -40,7 +40,7 @@ use reads::WaitingReads;
 use schedule::Schedule;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tenet_base::{Index, LeaseId, MemberId, Term, limits};
+use tenet_base::{Index, LeaseId, MemberId, Term};
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::InternalRaftRequest;
@@ -50,6 +50,9 @@ use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
 use tenet_state::{Authorized, Fatal, State};
+
+/// Bytes of committed entries that are being applied at once.
+pub(crate) const APPLY_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// Most entries applied between two publications.
 const PUBLISH_ENTRIES: usize = 512;
@@ -61,7 +64,7 @@ pub(crate) struct ApplierOptions {
     pub(crate) ids: Arc<RequestIds>,
     pub(crate) budget: Arc<Budget>,
     /// Entries applied between two flushes, besides the limit on bytes
-    /// ([`limits::STORE_FLUSH_BYTES`]).
+    /// (`STORE_FLUSH_BYTES`).
     pub(crate) flush_entries: u64,
     /// Timeout of a request.
     pub(crate) request_ms: u64,
@@ -586,7 +589,7 @@ impl<W: Waiter> Applier<W> {
         self.release_reads();
         out.inputs.push(Input::Applied(self.applied));
         out.inputs.extend(self.effects.resume_leases());
-        if self.unreported_bytes >= limits::APPLY_BYTES_MAX / 4 {
+        if self.unreported_bytes >= APPLY_BYTES_MAX / 4 {
             self.unreported_bytes = 0;
             out.urgent = true;
         }

@@ -7,18 +7,23 @@
 
 use crate::budget::Backlog;
 use crate::store_jobs::StoreJob;
+use tenet_base::sizes::{STORE_FLUSH_BYTES, STORE_REWRITE_BYTES_MAX, STORE_SCRUB_STEP_BYTES};
 use tenet_base::{Index, limits};
 use tenet_state::State;
 
+/// Bytes that the scrub reads from the medium per second.
+const STORE_SCRUB_BYTES_PER_SECOND: u64 = 4 * 1024 * 1024;
+/// Time from the end of one scrub of all files to the start of the next.
+const STORE_SCRUB_PAUSE_MS: u64 = 3_600_000;
+
 /// Bytes of a flush for which one rewrite may go before the next: half of what a rewrite can free.
-const FLUSHED_BYTES_PER_REWRITE: u64 = limits::STORE_REWRITE_BYTES_MAX / 2;
+const FLUSHED_BYTES_PER_REWRITE: u64 = STORE_REWRITE_BYTES_MAX / 2;
 /// A flush is overdue when so much more was logged than made it due.
-const OVERDUE_BYTES: u64 = 3 * limits::STORE_FLUSH_BYTES;
+const OVERDUE_BYTES: u64 = 3 * STORE_FLUSH_BYTES;
 /// Time from the start of a member to its first scrub.
 const FIRST_SCRUB_MS: u64 = 60_000;
 /// Time between two steps of the scrub.
-const SCRUB_STEP_MS: u64 =
-    limits::STORE_SCRUB_STEP_BYTES as u64 * 1_000 / limits::STORE_SCRUB_BYTES_PER_SECOND;
+const SCRUB_STEP_MS: u64 = STORE_SCRUB_STEP_BYTES as u64 * 1_000 / STORE_SCRUB_BYTES_PER_SECOND;
 
 /// What was applied since the last flush.
 #[derive(Clone, Copy, Debug)]
@@ -125,7 +130,7 @@ impl Schedule {
         let from_ms = self.next_scrub_ms.max(now_ms - 4 * SCRUB_STEP_MS);
         self.next_scrub_ms = match step {
             Some(_) => from_ms + SCRUB_STEP_MS,
-            None => now_ms + limits::STORE_SCRUB_PAUSE_MS,
+            None => now_ms + STORE_SCRUB_PAUSE_MS,
         };
         step
     }
@@ -161,5 +166,5 @@ fn unflushed_record_bytes(state: &State) -> u64 {
 
 /// Each flush writes the small tables whole, so the log first has to grow in proportion to them.
 fn flush_bytes(state: &State) -> u64 {
-    limits::STORE_FLUSH_BYTES.max(2 * state.tables_bytes())
+    STORE_FLUSH_BYTES.max(2 * state.tables_bytes())
 }

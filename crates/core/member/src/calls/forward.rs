@@ -1,8 +1,12 @@
 //! The steps of a request that only the leader can serve: whom to ask, how long to wait for the
 //! response, and whether to ask again.
 
-use tenet_base::{MemberId, limits};
+use tenet_base::MemberId;
+use tenet_base::sizes::LEADER_RETRY_MS;
 use tenet_proto::ApiError;
+
+/// Time between two checks whether the leader that has not responded still leads.
+const LEADER_CHECK_MS: u64 = 200;
 
 /// Why a forwarded request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +52,7 @@ impl Forwarding {
         let is_outdated =
             self.on_new_leader == OnNewLeader::Repeat && leader.is_some_and(|id| id != asked);
         (now_ms < self.deadline_ms && !is_outdated)
-            .then(|| limits::LEADER_CHECK_MS.min(self.deadline_ms - now_ms))
+            .then(|| LEADER_CHECK_MS.min(self.deadline_ms - now_ms))
     }
 
     /// The pause before the next attempt, after one that has failed or got no response.
@@ -59,7 +63,7 @@ impl Forwarding {
         match failure {
             Some(ForwardError::Refused(error)) => Err(*error),
             _ if now_ms >= self.deadline_ms => Err(ApiError::Timeout),
-            _ => Ok(limits::LEADER_RETRY_MS),
+            _ => Ok(LEADER_RETRY_MS),
         }
     }
 }
@@ -89,7 +93,7 @@ mod tests {
             }
             now_ms
         };
-        let noticed_ms = 1_000_u64.next_multiple_of(limits::LEADER_CHECK_MS);
+        let noticed_ms = 1_000_u64.next_multiple_of(LEADER_CHECK_MS);
         assert_eq!(ends_ms(OnNewLeader::Repeat, Some(3)), noticed_ms);
         assert_eq!(ends_ms(OnNewLeader::Repeat, Some(2)), DEADLINE_MS);
         assert_eq!(ends_ms(OnNewLeader::Repeat, None), DEADLINE_MS);

@@ -29,6 +29,7 @@ mod store_lag;
 mod tests;
 mod unfreed;
 
+use crate::applier::APPLY_BYTES_MAX;
 use crate::lease::UnappliedLeases;
 use crate::messages::{Committed, Input, Notice, Outputs, Witness};
 use crate::progress::Progress;
@@ -56,7 +57,7 @@ pub use store_lag::LagLimits;
 /// etcd's settings of the core, within the limits of the applier and of the queues to peers.
 pub(crate) fn limited_config(member: MemberId) -> Config {
     Config {
-        max_committed_bytes_per_output: limits::APPLY_BYTES_MAX,
+        max_committed_bytes_per_output: APPLY_BYTES_MAX,
         max_inflight_bytes: limits::RAFT_INFLIGHT_BYTES_MAX,
         ..Config::new(member)
     }

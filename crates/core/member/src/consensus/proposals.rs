@@ -15,6 +15,7 @@ use crate::waiter::Waiter;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use tenet_base::incidents::{Incident, planted};
+use tenet_base::sizes::RAFT_MESSAGE_BYTES_MAX;
 use tenet_base::{Index, Term, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::Entry;
@@ -226,7 +227,7 @@ impl<W: Waiter> Proposals<W> {
         let mut bytes = 0;
         let within = self.queued.iter().take_while(|queued| {
             bytes += queued.what.prepared.data.len() as u64;
-            bytes <= limits::RAFT_MESSAGE_BYTES_MAX
+            bytes <= RAFT_MESSAGE_BYTES_MAX
         });
         within.count().max(1)
     }

@@ -9,9 +9,14 @@ use super::Consensus;
 use crate::messages::{Notice, Outputs};
 use crate::waiter::Waiter;
 use bytes::Bytes;
+use tenet_base::sizes::{PEER_ENTRY_OVERHEAD_BYTES, SNAPSHOT_CATCHUP_ENTRIES};
 use tenet_base::{Index, limits};
 use tenet_raft::tracker::{Progress, ProgressState};
 use tenet_raft::{LogStore as _, Role};
+
+/// Entries are kept for a follower that is down only if the store is so many times as large.
+/// Otherwise a snapshot costs little.
+const STORE_BYTES_PER_MISSED_BYTE: u64 = 4;
 
 /// Applied entries are dropped from memory in batches of at least this size, or of
 /// `catchup_entries` if that is less.
@@ -85,10 +90,10 @@ impl<W: Waiter> Consensus<W> {
     fn missed_by_none(&self, forgotten: u64) -> u64 {
         let log = self.raft.log();
         let entries = log.last_index().get() - forgotten;
-        let bytes = log.bytes() + entries * limits::PEER_ENTRY_OVERHEAD_BYTES as u64;
-        let worth_bytes = self.progress.store_bytes() / limits::STORE_BYTES_PER_MISSED_BYTE;
+        let bytes = log.bytes() + entries * PEER_ENTRY_OVERHEAD_BYTES as u64;
+        let worth_bytes = self.progress.store_bytes() / STORE_BYTES_PER_MISSED_BYTE;
         // Whoever lowers the window wants less memory, or to test snapshots.
-        let is_lowered = self.catchup_entries < limits::SNAPSHOT_CATCHUP_ENTRIES;
+        let is_lowered = self.catchup_entries < SNAPSHOT_CATCHUP_ENTRIES;
         if is_lowered || bytes > worth_bytes.min(limits::LOG_MISSED_BYTES_MAX) {
             return u64::MAX;
         }

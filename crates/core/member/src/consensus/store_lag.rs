@@ -15,7 +15,8 @@ use crate::messages::{JobNews, LogAppend, Notice, Outputs};
 use crate::proposal::Proposal;
 use crate::waiter::Waiter;
 use std::collections::VecDeque;
-use tenet_base::limits::{STORE_FLUSH_BYTES, STORE_LAG_BYTES, STORE_LAG_BYTES_MAX};
+use tenet_base::limits::{STORE_LAG_BYTES, STORE_LAG_BYTES_MAX};
+use tenet_base::sizes::STORE_FLUSH_BYTES;
 
 /// Bytes that a flush moves for each that the log may write beyond the limit. With one, the lag
 /// would not shrink.
@@ -190,7 +191,7 @@ mod tests {
     use crate::waiter::Outcome;
     use bytes::Bytes;
     use std::sync::Arc;
-    use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
+    use tenet_base::sizes::STORE_REWRITE_BYTES_MAX;
     use tenet_proto::ApiError;
     use tenet_proto::etcdserverpb::{InternalRaftRequest, PutRequest};
     use tenet_proto::raftpb::{Entry, HardState};

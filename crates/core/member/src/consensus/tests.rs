@@ -3,6 +3,7 @@
 use super::*;
 use std::assert_matches;
 use tenet_base::Term;
+use tenet_base::sizes::SNAPSHOT_CATCHUP_ENTRIES;
 use tenet_proto::raftpb::{ConfChange, HardState};
 use tenet_raft::confchange::as_v2;
 
@@ -254,7 +255,7 @@ fn a_follower_repeats_an_acknowledgement_only_after_a_tick_a_rejection_or_an_ele
 
 #[test]
 fn a_follower_that_was_down_needs_a_snapshot_only_if_it_has_missed_much() {
-    let usual = limits::SNAPSHOT_CATCHUP_ENTRIES;
+    let usual = SNAPSHOT_CATCHUP_ENTRIES;
     for (window, store_mib, missed_mib, snapshots) in [
         (usual, 1_000, 200, 0),
         (usual, 700, 200, 1),

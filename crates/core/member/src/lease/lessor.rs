@@ -26,7 +26,8 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tenet_base::counters::{Counter, Histogram, doubling};
-use tenet_base::{LeaseId, MemberId, Term, limits};
+use tenet_base::sizes::LEASE_REVOKES_IN_FLIGHT_MAX;
+use tenet_base::{LeaseId, MemberId, Term};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     InternalRaftRequest, LeaseCheckpoint, LeaseCheckpointRequest, LeaseRevokeRequest,
@@ -513,7 +514,7 @@ impl<W> Lessor<W> {
             self.counts.expired.add(1);
             return None;
         }
-        let full = checkpoints.len() >= limits::LEASE_CHECKPOINTS_PER_TICK_MAX;
+        let full = checkpoints.len() >= LEASE_CHECKPOINTS_PER_TICK_MAX;
         let due = self.options.checkpoints && lease.checkpoint_ms <= now_ms;
         if due && (lease.checkpoint == CheckpointState::Resetting || full) {
             lease.checkpoint_ms = now_ms + CHECKPOINT_INTERVAL_MS_MIN;
@@ -536,7 +537,7 @@ impl<W> Lessor<W> {
         let mut data = Vec::new();
         // Resets come after the checkpoints that they reset.
         for list in [&mut inner.checkpoints, &mut inner.resets] {
-            for part in list.chunks(limits::LEASE_CHECKPOINTS_PER_ENTRY_MAX) {
+            for part in list.chunks(LEASE_CHECKPOINTS_PER_ENTRY_MAX) {
                 let checkpoints = part.to_vec();
                 data.push(self.encode(InternalRaftRequest {
                     lease_checkpoint: Some(Box::new(LeaseCheckpointRequest { checkpoints })),
@@ -546,8 +547,8 @@ impl<W> Lessor<W> {
             list.clear();
         }
         // Waits until half of the last batch is applied, which avoids many small batches.
-        if inner.proposed_count <= limits::LEASE_REVOKES_IN_FLIGHT_MAX / 2 {
-            while inner.proposed_count < limits::LEASE_REVOKES_IN_FLIGHT_MAX
+        if inner.proposed_count <= LEASE_REVOKES_IN_FLIGHT_MAX / 2 {
+            while inner.proposed_count < LEASE_REVOKES_IN_FLIGHT_MAX
                 && let Some(id) = inner.next_due()
             {
                 data.push(self.encode(InternalRaftRequest {
@@ -731,3 +732,8 @@ fn millis(seconds: i64) -> u64 {
 #[cfg(test)]
 #[path = "lessor_tests.rs"]
 mod tests;
+
+/// Leases in one checkpoint entry.
+const LEASE_CHECKPOINTS_PER_ENTRY_MAX: usize = 1_000;
+/// Leases whose remaining time is checkpointed in one tick; the others follow later.
+const LEASE_CHECKPOINTS_PER_TICK_MAX: usize = 10_000;

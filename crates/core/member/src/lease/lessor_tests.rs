@@ -1,6 +1,7 @@
 //! Tests of the lessor with explicit time, entries and renewals.
 
 use super::*;
+use tenet_base::sizes::LEASE_REVOKES_IN_FLIGHT_MAX;
 
 const TERM: Term = Term(3);
 const MEMBER: MemberId = MemberId(7);
@@ -150,7 +151,7 @@ fn a_renewal_of_an_expired_lease_waits_for_its_revoke() {
 
 #[test]
 fn revokes_are_proposed_in_limited_batches_and_the_next_once_half_is_applied() {
-    let max = limits::LEASE_REVOKES_IN_FLIGHT_MAX;
+    let max = LEASE_REVOKES_IN_FLIGHT_MAX;
     let leases: Vec<_> = (1..=2 * max as i64).map(|id| (id, 2, 0)).collect();
     let (lessor, _) = leading(&leases);
     let first = proposals(&lessor, 4_000);
@@ -186,7 +187,7 @@ fn a_revoke_that_is_not_applied_is_proposed_again() {
 fn a_lease_that_was_granted_again_is_not_revoked_for_its_old_deadline() {
     let (lessor, _) = leading(&[]);
     // One more than fits into a batch, so that the last waits.
-    for id in 0..=limits::LEASE_REVOKES_IN_FLIGHT_MAX as i64 {
+    for id in 0..=LEASE_REVOKES_IN_FLIGHT_MAX as i64 {
         lessor.granted(LeaseId(100 + id), 2);
     }
     lessor.advance(100);
@@ -336,12 +337,12 @@ fn leadership_is_confirmed_unless_this_is_the_only_voter() {
 #[test]
 fn waiters_are_limited_and_returned_at_the_stop() {
     let (lessor, _) = idle(&[], OPTIONS);
-    for _ in 0..limits::LEASE_WAITS_MAX {
+    for _ in 0..tenet_base::limits::LEASE_WAITS_MAX {
         assert_eq!(renew(&lessor, 1, 0), WAITS);
     }
     let refused = Renewal::Refused(ApiError::RequestTooManyRequests);
     assert_eq!(renew(&lessor, 1, 0), refused);
-    assert_eq!(lessor.stop().len(), limits::LEASE_WAITS_MAX);
+    assert_eq!(lessor.stop().len(), tenet_base::limits::LEASE_WAITS_MAX);
     assert_eq!(renew(&lessor, 1, 0), WAITS);
 }
 

@@ -16,12 +16,18 @@ use super::walk::{Sink, Walk};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
-use tenet_base::limits::{PEER_SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_STEP_BYTES};
 use tenet_bolt::WriteError;
 use tenet_mvcc::PREFETCH_KEYS_MAX;
 use tenet_state::Export;
 use tenet_store::chunk::{Chunk, ChunkError, ChunkReader, ChunkWriter};
 use tenet_store::varint;
+
+/// Largest chunk of a snapshot that is sent as entries: an almost full chunk and one entry of the
+/// maximum message size.
+const PEER_SNAPSHOT_CHUNK_BYTES_MAX: usize =
+    tenet_base::limits::PEER_MESSAGE_BYTES_MAX + SNAPSHOT_STEP_BYTES;
+/// Bytes of a snapshot that are produced in one step.
+pub(crate) const SNAPSHOT_STEP_BYTES: usize = 8 * tenet_base::sizes::SNAPSHOT_BLOB_BYTES;
 
 const MAGIC: [u8; 8] = *b"tntsnap\x01";
 const BUCKET: u8 = 1;

@@ -6,14 +6,15 @@
 
 use super::SnapshotError;
 use super::walk::{Sink, Walk};
+use crate::snapshot::entries::SNAPSHOT_STEP_BYTES;
 use bytes::Bytes;
 use std::fmt;
-use tenet_base::limits::{SNAPSHOT_BLOB_BYTES, SNAPSHOT_STEP_BYTES};
+use tenet_base::sizes::SNAPSHOT_BLOB_BYTES;
 use tenet_bolt::{Plan, Planner, WriteError, Writer};
 use tenet_state::{Export, TableBucket};
 
 /// An iterator over the pieces of a snapshot file. The length of every piece but the last is a
-/// multiple of [`SNAPSHOT_BLOB_BYTES`].
+/// multiple of `SNAPSHOT_BLOB_BYTES`.
 pub struct SnapshotFile {
     walk: Walk,
     plan: Plan,

@@ -241,8 +241,8 @@ mod tests {
     use super::*;
     use crate::snapshot::SnapshotFile;
     use tenet_base::MemberId;
-    use tenet_base::limits::SNAPSHOT_UNWRITTEN_BYTES_MAX;
     use tenet_base::memory_disk::MemoryScratch;
+    use tenet_base::sizes::SNAPSHOT_UNWRITTEN_BYTES_MAX;
     use tenet_proto::etcdserverpb::{InternalRaftRequest, PutRequest};
     use tenet_state::Config;
     use tenet_store::Store;

@@ -1,10 +1,12 @@
 //! Streams whose clients read more slowly than changes come.
 
 use super::*;
-use tenet_base::limits;
+use crate::watch::inbox::{WATCH_BACKLOG_CHANGES_MIN, WATCH_BACKLOG_REVISIONS_MAX};
+use crate::watch::places::WATCH_BACKLOG_PLACES_MAX;
+use tenet_base::sizes::{WATCH_RESPONSE_BYTES, WATCH_RUN_BYTES_MAX};
 use tenet_state::Authorized;
 
-const WAITING: usize = limits::WATCH_BACKLOG_CHANGES_MIN;
+const WAITING: usize = WATCH_BACKLOG_CHANGES_MIN;
 
 impl World {
     /// Like [`World::put_each`], with a publication after each put.
@@ -109,12 +111,12 @@ fn last_response_takes_later_changes_of_any_kind() {
 
 #[test]
 fn response_grows_within_its_limits() {
-    let places = limits::WATCH_BACKLOG_PLACES_MAX;
-    let mut far = vec!["c"; limits::WATCH_BACKLOG_REVISIONS_MAX as usize];
+    let places = WATCH_BACKLOG_PLACES_MAX;
+    let mut far = vec!["c"; WATCH_BACKLOG_REVISIONS_MAX as usize];
     far.push("a");
     for (keys, bytes, sizes) in [
         (["c", "a"].repeat(places + 1), 1, [places + 1, 1]),
-        (vec!["a"; 3], limits::WATCH_RUN_BYTES_MAX / 3, [3, 1]),
+        (vec!["a"; 3], WATCH_RUN_BYTES_MAX / 3, [3, 1]),
         (far, 1, [1, 1]),
     ] {
         let mut world = World::new(1);
@@ -127,7 +129,7 @@ fn response_grows_within_its_limits() {
 #[test]
 fn large_previous_value_splits_a_grown_response() {
     let mut world = World::new(1);
-    world.publish_each(&["b"], limits::WATCH_RESPONSE_BYTES);
+    world.publish_each(&["b"], WATCH_RESPONSE_BYTES);
     let mut session = world.backlog(&AuthInfo::Member);
     world.publish_each(&["b", "b", "c", "b"], 1);
     assert_eq!(last_sizes(&mut session), [1, 1, 2]);

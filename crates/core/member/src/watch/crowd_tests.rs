@@ -2,7 +2,8 @@
 
 use super::super::hub::ROUTED_VISITS_MAX;
 use super::*;
-use tenet_base::limits::{WATCH_ROUTED_PER_LOCK_MAX, WATCH_STEP_WATCHERS};
+use crate::watch::hub::WATCH_ROUTED_PER_LOCK_MAX;
+use tenet_base::sizes::WATCH_STEP_WATCHERS;
 
 fn send(session: &mut WatchSession, request: RequestUnion) {
     let request_union = Some(request);

@@ -7,7 +7,7 @@
 //! beyond that limit.
 
 use super::encode::{Events, event_bytes};
-use tenet_base::limits::WATCH_GROUP_EVENTS;
+use tenet_base::sizes::WATCH_GROUP_EVENTS;
 use tenet_mvcc::{Event, View};
 use tenet_store::{ReadError, ReadMode, RecordInfo, Rev};
 

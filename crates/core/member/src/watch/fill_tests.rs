@@ -1,7 +1,7 @@
 //! Where responses end, whatever groups their events are taken in.
 
 use super::*;
-use tenet_base::limits::{WATCH_GROUP_EVENTS, WATCH_RESPONSE_BYTES};
+use tenet_base::sizes::{WATCH_GROUP_EVENTS, WATCH_RESPONSE_BYTES};
 
 /// A session that watches all keys, with previous values.
 fn watch_all(world: &World, start_revision: i64) -> WatchSession {

@@ -14,10 +14,17 @@ use std::iter::Peekable;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
+use tenet_base::limits::{WATCHED_KEY_BYTES_MAX, WATCHES_MAX};
+use tenet_base::sizes::WATCH_RUN_BYTES_MAX;
 use tenet_base::world::SplitMix64;
-use tenet_base::{Revision, Rng as _, limits};
+use tenet_base::{Revision, Rng as _};
 use tenet_mvcc::{Event, EventHead, Interest, InterestIndex, View};
 use tenet_store::ReadMode;
+
+/// Watchers of a stream that get their changes under one lock of its inbox, for which the stream may wait.
+pub(crate) const WATCH_ROUTED_PER_LOCK_MAX: usize = 64;
+/// Revisions that a watch may still miss when it rejoins the live watches.
+const WATCH_GAP_REVISIONS_MAX: i64 = 128;
 
 /// Visits of watchers and of their groups after which one pass of routing is overloaded. Writes may be waiting
 /// for it, so crowds of watchers then read the further changes from the history themselves.
@@ -26,12 +33,8 @@ pub(super) const ROUTED_VISITS_MAX: u64 = 2_000_000;
 const CROWD_WATCHERS_MIN: usize = 64;
 /// Bytes of changes that a watcher may still miss when it rejoins. They are read under the lock.
 const GAP_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Watches of all streams together.
-const WATCHES_MAX: usize = 4_000_000;
 /// Bytes of its key and its range end that a watch may always have,
 const KEY_BYTES_FREE: usize = 512;
-/// and further ones of all watches together.
-const KEY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The registration of a watch in the hub.
 #[derive(Debug)]
@@ -172,7 +175,7 @@ pub(super) struct Hub {
     pub(super) visits: u64,
     /// Watchers that have begun to lag, and are still in the index.
     fallen: Vec<u32>,
-    /// What counts for [`KEY_BYTES_MAX`].
+    /// What counts for [`WATCHED_KEY_BYTES_MAX`].
     key_bytes: usize,
 }
 
@@ -260,7 +263,7 @@ impl Hub {
     /// Whether another watcher and its keys fit.
     pub(super) fn has_room_for(&self, interest: &Interest) -> bool {
         self.watchers.len() < WATCHES_MAX
-            && self.key_bytes + counted_bytes(interest) <= KEY_BYTES_MAX
+            && self.key_bytes + counted_bytes(interest) <= WATCHED_KEY_BYTES_MAX
     }
 
     /// Registers a watcher for changes from revision `from` on. It lags if some of them are routed
@@ -342,7 +345,7 @@ impl Hub {
     pub(super) fn rejoin(&mut self, slot: u32, cursor: i64, view: &Arc<View>) -> bool {
         let behind = self.routed + 1 - cursor;
         let readable = view.compact_revision().is_none_or(|at| at.0 <= cursor);
-        if behind > limits::WATCH_GAP_REVISIONS_MAX || (behind > 0 && !readable) {
+        if behind > WATCH_GAP_REVISIONS_MAX || (behind > 0 && !readable) {
             return false;
         }
         let missing = if behind > 0 {
@@ -548,7 +551,7 @@ impl Hub {
     ) {
         self.places += slots.len() as u64;
         self.visits += slots.len() as u64;
-        for group in slots.chunks(limits::WATCH_ROUTED_PER_LOCK_MAX) {
+        for group in slots.chunks(WATCH_ROUTED_PER_LOCK_MAX) {
             group.iter().for_each(|slot| self.watchers.prefetch(*slot));
             let mut locked: Option<(u32, _, _)> = None;
             for &slot in group {
@@ -674,7 +677,7 @@ impl<'a> Run<'a> {
     /// Adds the next revision, which has the same watchers. Returns false if it does not fit.
     fn extend(&mut self, next: EventHead<'_>) -> bool {
         let bytes = self.bytes + next.record_bytes;
-        let fits = next.is_delete == self.event.is_delete && bytes <= limits::WATCH_RUN_BYTES_MAX;
+        let fits = next.is_delete == self.event.is_delete && bytes <= WATCH_RUN_BYTES_MAX;
         if fits {
             (self.last, self.bytes) = (next.revision.0, bytes);
         }
@@ -695,7 +698,7 @@ fn next_change<'a>(
     ))
 }
 
-/// The bytes of an interest that count for [`KEY_BYTES_MAX`].
+/// The bytes of an interest that count for [`WATCHED_KEY_BYTES_MAX`].
 fn counted_bytes(interest: &Interest) -> usize {
     let bytes = match interest {
         Interest::Key(key) => key.len(),

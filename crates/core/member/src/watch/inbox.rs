@@ -13,6 +13,14 @@ use std::mem::replace;
 use std::sync::Arc;
 use std::task::Waker;
 use tenet_base::limits;
+use tenet_base::sizes::WATCH_RUN_BYTES_MAX;
+
+/// Responses with events that wait on a watch stream, from which on the next changes of a watch are
+/// added to its last one. Up to here etcd, too, keeps the order among the watches of a stream.
+pub(crate) const WATCH_BACKLOG_CHANGES_MIN: usize = 128;
+/// Revisions by which a stream may be behind while changes are added to its waiting responses.
+/// Further back, watches read the history in steps, which streams share.
+pub(crate) const WATCH_BACKLOG_REVISIONS_MAX: i64 = 16_384;
 
 /// Identifies a watch of a session by the client's id and a unique number, so that items of a
 /// cancelled watch do not reach a new one with the same id.
@@ -179,7 +187,7 @@ impl Contents {
     fn grow(&mut self, next: &mut Routed<'_>) -> Option<()> {
         let tail = next.tail.as_mut()?;
         let follows = tail.position + 1 == self.end() && tail.revision > next.routed_before;
-        if !follows && self.changes < limits::WATCH_BACKLOG_CHANGES_MIN {
+        if !follows && self.changes < WATCH_BACKLOG_CHANGES_MIN {
             return None;
         }
         let Item::Changes { places: oldest, .. } = self.items.front()? else {
@@ -187,8 +195,8 @@ impl Contents {
         };
         let behind = next.changes.revisions().1 - oldest.revisions().0;
         if tail.position < self.start.max(self.sealed)
-            || tail.bytes + next.bytes > limits::WATCH_RUN_BYTES_MAX
-            || behind > limits::WATCH_BACKLOG_REVISIONS_MAX
+            || tail.bytes + next.bytes > WATCH_RUN_BYTES_MAX
+            || behind > WATCH_BACKLOG_REVISIONS_MAX
         {
             return None;
         }

@@ -5,10 +5,15 @@ use super::fill::{Filled, fill};
 use super::hub::WatchSpec;
 use super::steps::{Step, Steps};
 use std::sync::Arc;
+use tenet_base::Revision;
 use tenet_base::incidents::{Incident, planted};
-use tenet_base::{Revision, limits};
 use tenet_mvcc::{Event, View};
 use tenet_store::{ReadError, ReadMode, Rev};
+
+/// Revisions in one response to a watch that is catching up.
+const WATCH_RESPONSE_REVISIONS_MAX: usize = 1_000;
+/// Changes that a watch examines in one step while it catches up.
+pub(crate) const WATCH_STEP_CHANGES: usize = 10_000;
 
 /// The result of one step.
 #[derive(Debug)]
@@ -46,7 +51,7 @@ pub(super) fn read(
     let mut events = Events::default();
     // If few keys match in a long history, their changes are found through the index.
     let budget = usize::try_from((newest - cursor) / 4).unwrap_or(0);
-    let budget = budget.min(limits::WATCH_STEP_CHANGES);
+    let budget = budget.min(WATCH_STEP_CHANGES);
     let found = match view.history(&spec.interest, from, budget) {
         Some(history) => take(
             view.events_of(&history, mode),
@@ -115,8 +120,8 @@ impl Walk {
     ) -> Result<Option<Event>, ReadError> {
         for event in found {
             let event = event?;
-            let is_full = self.revisions >= limits::WATCH_RESPONSE_REVISIONS_MAX
-                || self.visited >= limits::WATCH_STEP_CHANGES;
+            let is_full = self.revisions >= WATCH_RESPONSE_REVISIONS_MAX
+                || self.visited >= WATCH_STEP_CHANGES;
             if is_full && event.revision.0 != self.revision {
                 self.stopped_at = Some(event.revision.0);
                 break;

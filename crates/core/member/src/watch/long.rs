@@ -6,10 +6,11 @@
 use super::encode::{Events, FRAGMENT, event_bytes};
 use super::fill::push_group;
 use super::hub::WatchSpec;
+use crate::watch::lag::WATCH_STEP_CHANGES;
 use bytes::Bytes;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use tenet_base::limits::{WATCH_GROUP_EVENTS, WATCH_RUN_BYTES_MAX, WATCH_STEP_CHANGES};
+use tenet_base::sizes::{WATCH_GROUP_EVENTS, WATCH_RUN_BYTES_MAX};
 use tenet_mvcc::{Event, View};
 use tenet_proto::etcdserverpb::WatchResponse;
 use tenet_proto::prost::Message as _;

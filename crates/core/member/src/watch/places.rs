@@ -2,8 +2,10 @@
 //!
 //! Invariant: places ascend, and no two have a revision in common. Nothing here knows of events.
 
-use tenet_base::limits;
 use tenet_store::Rev;
+
+/// Places in the history that are added to one waiting response.
+pub(crate) const WATCH_BACKLOG_PLACES_MAX: usize = 32;
 
 /// A place in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +95,7 @@ impl Places {
 
     /// Adds a later place. Returns false if there are too many.
     pub(super) fn push(&mut self, next: Changes) -> bool {
-        let is_full = self.later.len() >= limits::WATCH_BACKLOG_PLACES_MAX;
+        let is_full = self.later.len() >= WATCH_BACKLOG_PLACES_MAX;
         match (self.later.last_mut().unwrap_or(&mut self.first), next) {
             (Changes::Run { last: end, .. }, Changes::Run { first, last }) if *end + 1 == first => {
                 *end = last;

@@ -1,9 +1,8 @@
 //! Changes that wait for the router.
 
 use super::*;
-use tenet_base::limits::{
-    WATCH_ROUTER_TURN_MS, WATCH_UNROUTED_REVISIONS_MAX, WATCH_UNROUTED_VIEWS_MAX,
-};
+use crate::watch::unrouted::{WATCH_ROUTER_TURN_MS, WATCH_UNROUTED_VIEWS_MAX};
+use tenet_base::limits::WATCH_UNROUTED_REVISIONS_MAX;
 
 /// A world at revision 2 in which it is the router's turn, and a session that watches the key `a`.
 fn routers_turn() -> (World, WatchSession) {

@@ -19,6 +19,7 @@ use std::sync::atomic::Ordering;
 use std::task::Waker;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::limits;
+use tenet_base::sizes::{WATCH_RESPONSE_BYTES, WATCH_STEP_WATCHERS};
 use tenet_mvcc::{Interest, View};
 use tenet_proto::etcdserverpb::watch_create_request::FilterType;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
@@ -29,7 +30,7 @@ use tenet_store::{ReadError, ReadMode, Rev};
 
 /// The watch id of responses that belong to no watch.
 const NO_WATCH: i64 = -1;
-/// What [`limits::WATCH_RESPONSE_BYTES`] is for a session that has to save memory.
+/// What `WATCH_RESPONSE_BYTES` is for a session that has to save memory.
 const FRUGAL_RESPONSE_BYTES: usize = 16 * 1024;
 
 /// The result of [`WatchSession::pull`].
@@ -167,7 +168,7 @@ impl WatchSession {
             held: None,
             memo: Memo::default(),
             long: None,
-            response_bytes: limits::WATCH_RESPONSE_BYTES,
+            response_bytes: WATCH_RESPONSE_BYTES,
             has_asked_progress: false,
             is_anonymous: false,
         }
@@ -201,7 +202,7 @@ impl WatchSession {
     pub fn set_frugal(&mut self, is_frugal: bool) {
         self.response_bytes = match is_frugal {
             true => FRUGAL_RESPONSE_BYTES,
-            false => limits::WATCH_RESPONSE_BYTES,
+            false => WATCH_RESPONSE_BYTES,
         };
     }
 
@@ -471,7 +472,7 @@ impl WatchSession {
         let slots = self.watches.values().filter_map(|watch| watch.slot);
         for (slot, done) in slots.zip(1..) {
             change(&mut hub, slot);
-            if done % limits::WATCH_STEP_WATCHERS == 0 {
+            if done % WATCH_STEP_WATCHERS == 0 {
                 MutexGuard::bump(&mut hub);
             }
         }

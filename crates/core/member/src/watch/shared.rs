@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Waker;
 use tenet_base::limits;
+use tenet_base::sizes::WATCH_PROGRESS_INTERVAL_MS;
 use tenet_mvcc::View;
 use tenet_state::StateViews;
 
@@ -33,7 +34,7 @@ impl Default for WatchOptions {
     fn default() -> Self {
         WatchOptions {
             response_bytes_max: limits::REQUEST_BYTES_MAX + limits::GRPC_OVERHEAD_BYTES,
-            progress_interval_ms: limits::WATCH_PROGRESS_INTERVAL_MS,
+            progress_interval_ms: WATCH_PROGRESS_INTERVAL_MS,
             seed: 0,
         }
     }

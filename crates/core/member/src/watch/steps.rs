@@ -16,6 +16,10 @@ use std::sync::Arc;
 use tenet_base::{Revision, limits};
 use tenet_mvcc::View;
 
+/// Bytes of the events of a step that is kept for other watches. Only a large revision makes one
+/// larger.
+const WATCH_KEPT_STEP_BYTES_MAX: usize = 2 * tenet_base::sizes::WATCH_RESPONSE_BYTES;
+
 /// The events that a watch wants of some revisions.
 #[derive(Debug)]
 pub(super) struct Step {
@@ -58,7 +62,7 @@ impl Steps {
     }
 
     pub(super) fn keep(&self, step: &Arc<Step>) {
-        if step.events.bytes() <= limits::WATCH_KEPT_STEP_BYTES_MAX {
+        if step.events.bytes() <= WATCH_KEPT_STEP_BYTES_MAX {
             let mut all = self.0.lock();
             all.truncate(limits::WATCH_KEPT_STEPS_MAX - 1);
             all.push_front(Kept::new(step));

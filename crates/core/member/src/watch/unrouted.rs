@@ -12,6 +12,12 @@ use std::task::Waker;
 use tenet_base::{Revision, limits};
 use tenet_mvcc::View;
 
+/// How long the router's turn lasts after routing was last costly.
+pub(crate) const WATCH_ROUTER_TURN_MS: u64 = 1_000;
+/// Views that wait for the router, of which one more is kept after each flush, compaction or change
+/// of rights. Beyond that the applier routes them.
+pub(crate) const WATCH_UNROUTED_VIEWS_MAX: usize = 8;
+
 /// Something that the watchers have to learn.
 #[derive(Debug)]
 pub(super) enum News {
@@ -102,7 +108,7 @@ impl Unrouted {
     /// A router that is far behind gets help, which slows the writes down to its pace.
     fn turn(&self) -> Turn {
         let routed = self.news.front().map_or(self.revision, |(start, _)| *start);
-        let has_space = self.news.len() <= limits::WATCH_UNROUTED_VIEWS_MAX
+        let has_space = self.news.len() <= WATCH_UNROUTED_VIEWS_MAX
             && self.revision - routed <= limits::WATCH_UNROUTED_REVISIONS_MAX;
         match &self.router {
             Some(router) if has_space && self.now_ms < router.until_ms => {
@@ -123,7 +129,7 @@ impl Unrouted {
         if let Some(router) = &mut self.router
             && places >= router.costly_places
         {
-            router.until_ms = self.now_ms + limits::WATCH_ROUTER_TURN_MS;
+            router.until_ms = self.now_ms + WATCH_ROUTER_TURN_MS;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::driver::Driver;
 use bytes::Bytes;
-use tenet_base::limits::STORE_FLUSH_BYTES;
+use tenet_base::sizes::STORE_FLUSH_BYTES;
 use tenet_member::Write;
 use tenet_proto::etcdserverpb::request_op::Request;
 use tenet_proto::etcdserverpb::{

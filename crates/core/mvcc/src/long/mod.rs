@@ -27,7 +27,7 @@ use bytes::Bytes;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tenet_base::Revision;
-use tenet_base::limits::{RANGE_PIECE_KEYS, RANGE_STEP_ENTRIES};
+use tenet_base::sizes::{RANGE_PIECE_KEYS, RANGE_STEP_ENTRIES};
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;

@@ -14,10 +14,13 @@ use crate::{MvccError, View};
 use std::cmp::Ordering;
 use std::ops::Range;
 use tenet_base::Revision;
-use tenet_base::limits::RANGE_SORT_BYTES;
 use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::etcdserverpb::range_request::SortTarget;
 use tenet_store::{ReadMode, Rev};
+
+/// Bytes of values that are compared at once to order a range by value; 16 bytes of each value if
+/// that is more.
+const RANGE_SORT_BYTES: usize = 8 * 1024 * 1024;
 
 /// How many bytes of each value are compared at a time, minimum and maximum.
 const BLOCK_BYTES: (usize, usize) = (16, 64 * 1024);

@@ -10,8 +10,10 @@ use crate::index::Entry;
 use crate::record;
 use tenet_base::cores::{Cores, map_in_order};
 use tenet_base::disk::FilePath;
-use tenet_base::limits::START_RUNS_MAX;
 use tenet_store::{ReadError, Rev, Unindexed};
+
+/// Parts in which a start sorts the records behind the index. Each thread holds the keys of one, uncompressed.
+const START_RUNS_MAX: usize = 32;
 
 /// The records behind an index file.
 pub(super) struct Behind<'a> {

@@ -11,7 +11,8 @@ use crate::raftpb::{Entry, Message, MessageType};
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 use tenet_base::MemberId;
-use tenet_base::limits::{PEER_ENTRY_OVERHEAD_BYTES, PEER_MESSAGE_BYTES_MAX};
+use tenet_base::limits::PEER_MESSAGE_BYTES_MAX;
+use tenet_base::sizes::PEER_ENTRY_OVERHEAD_BYTES;
 
 /// The type of a record that only shows that the connection is alive.
 const HEARTBEAT: u8 = 0;

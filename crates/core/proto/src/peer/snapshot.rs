@@ -5,7 +5,9 @@ use super::StreamError;
 use super::message::{MessageDecoder, encode};
 use crate::raftpb::{Message, MessageType};
 use bytes::{Bytes, BytesMut};
-use tenet_base::limits::PEER_SNAPSHOT_MESSAGE_BYTES_MAX;
+
+/// Largest message in front of a snapshot's database, as in etcd.
+pub(crate) const PEER_SNAPSHOT_MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The format of the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

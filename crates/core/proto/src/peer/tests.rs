@@ -2,12 +2,13 @@
 //! and with invalid bytes.
 
 use super::*;
+use crate::peer::snapshot::PEER_SNAPSHOT_MESSAGE_BYTES_MAX;
 use crate::raftpb::{ConfState, Entry, Snapshot, SnapshotMetadata};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use proptest::prelude::*;
 use std::assert_matches;
 use tenet_base::MemberId;
-use tenet_base::limits::{PEER_MESSAGE_BYTES_MAX, PEER_SNAPSHOT_MESSAGE_BYTES_MAX};
+use tenet_base::limits::PEER_MESSAGE_BYTES_MAX;
 
 const FROM: MemberId = MemberId(7);
 const TO: MemberId = MemberId(5);

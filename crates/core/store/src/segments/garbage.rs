@@ -3,7 +3,7 @@
 use super::{FILE_BYTES, FileId, Released, Store, data_bytes, joinable};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use tenet_base::limits::STORE_REWRITE_BYTES_MAX;
+use tenet_base::sizes::STORE_REWRITE_BYTES_MAX;
 
 /// Files below this size are small, and neighbouring ones may be merged.
 const SMALL_FILE_BYTES: u64 = FILE_BYTES / 4;

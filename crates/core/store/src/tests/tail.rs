@@ -4,7 +4,7 @@ use super::{World, new_store};
 use crate::view::Placed;
 use crate::{Records, Rev, Store, View};
 use std::sync::Arc;
-use tenet_base::limits::STORE_SEGMENT_BYTES;
+use tenet_base::sizes::STORE_SEGMENT_BYTES;
 
 #[test]
 fn the_tail_stays_short_and_segments_span_any_gap() {

@@ -15,12 +15,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tenet_base::directory::directory_of;
-use tenet_base::limits::{ACTIVITY_NAME_BYTES_MAX, DIRECTORY_DEPTH_MAX};
 use tenet_base::world::{Rng, SplitMix64};
 use tokio::time::Instant;
 
 use crate::Call;
 use bytes::Bytes;
+
+/// Bytes at the beginning of a key that count for its directory.
+const ACTIVITY_NAME_BYTES_MAX: usize = 256;
+/// Parts of a key that make a directory, in counts of requests and bytes.
+pub(crate) const DIRECTORY_DEPTH_MAX: usize = 4;
 
 /// Calls looked at in a second, about.
 const LOOKS_PER_SECOND: f64 = 1_000.0;

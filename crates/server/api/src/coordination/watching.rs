@@ -9,7 +9,7 @@ use prost::Message as _;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::task::{Context, Poll, ready};
-use tenet_base::limits;
+use tenet_base::sizes::STREAM_TURN_BYTES;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use tenet_proto::mvccpb::Event;
@@ -96,7 +96,7 @@ impl<S: WatchStream> Watching<S> {
             }
             let more = self
                 .stream
-                .pull(cx.waker(), limits::STREAM_TURN_BYTES, &mut self.pulled);
+                .pull(cx.waker(), STREAM_TURN_BYTES, &mut self.pulled);
             let more = more.map_err(|_| Failure::LostWatcher)?;
             let long = self.stream.take_long();
             if !long.is_empty() {

@@ -10,8 +10,11 @@ use base64::alphabet::{Alphabet, STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use prost::encoding::encode_varint;
 use std::borrow::Cow;
-use tenet_base::limits::JSON_MESSAGE_DEPTH_MAX;
 use tenet_cli::go::quote;
+
+/// Messages inside one another in a JSON request or response: more than the deepest transaction has,
+/// which are two for each of its 128 levels.
+pub(crate) const JSON_MESSAGE_DEPTH_MAX: usize = 300;
 
 /// Why a value was not translated.
 #[derive(Debug, PartialEq, Eq)]

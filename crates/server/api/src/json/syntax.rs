@@ -3,8 +3,10 @@
 //! etcd separates the values of a body with that library before it looks at their content, so its
 //! errors come first. The scanner can be fed in pieces and keeps nothing but its state.
 
-use tenet_base::limits::JSON_SYNTAX_DEPTH_MAX;
 use tenet_cli::go::quote;
+
+/// Lists and objects inside one another in a JSON request, as in Go.
+const JSON_SYNTAX_DEPTH_MAX: usize = 10_000;
 
 /// The state after some bytes of a value.
 #[derive(Debug)]

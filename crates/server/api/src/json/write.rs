@@ -2,13 +2,13 @@
 //! spaces, no empty values, 64-bit numbers as texts.
 
 use super::{Field, Form, Kind};
+use crate::json::read::JSON_MESSAGE_DEPTH_MAX;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Buf as _;
 use prost::DecodeError;
 use prost::encoding::{WireType, decode_key, decode_varint};
 use std::fmt::NumBuffer;
-use tenet_base::limits::JSON_MESSAGE_DEPTH_MAX;
 
 /// Translates one message, which can come in parts that end anywhere.
 #[derive(Debug)]

@@ -10,10 +10,11 @@ use super::{Gone, OpenStreams, Stream, Streams, register, wake};
 use crate::frame::{Reason, StreamId, U31_MAX, Violation, WINDOW_BYTES_DEFAULT};
 use crate::hpack::Fields;
 use crate::output::Output;
+use crate::output::RESPONSE_PIECE_BYTES;
 use bytes::{Buf as _, Bytes};
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
-use tenet_base::limits::{CONNECTION_UNSENT_BYTES_MAX, RESPONSE_PIECE_BYTES};
+use tenet_base::limits::CONNECTION_UNSENT_BYTES_MAX;
 
 /// Streams may queue more while fewer bytes than this are queued. It is less than the number at which
 /// a connection accepts no further calls, so that streams cannot block new calls for long.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use tenet_base::limits;
+use tenet_base::sizes::CONNECTION_FRAMED_BYTES;
 use tenet_http2::{Ended, Fields, Gone, RequestBody};
 
 fn ok() -> Fields {
@@ -267,7 +268,7 @@ fn a_client_that_reads_nothing_holds_bounded_memory_and_is_not_read() {
     wire.pipes.lock().unwrap().is_full = true;
     let mut part = Bytes::from(vec![7; 8 << 20]);
     assert!(responder.poll_data(&cx(), &mut part).is_pending());
-    assert!(wire.connection.unsent_bytes() < 2 * limits::CONNECTION_FRAMED_BYTES);
+    assert!(wire.connection.unsent_bytes() < 2 * CONNECTION_FRAMED_BYTES);
     let asked = limits::CONNECTION_CONTROL_BYTES_MAX / 8;
     wire.send(&frame(SETTINGS, 0, 0, &[]).repeat(asked));
     assert!(!wire.pipes.lock().unwrap().input.is_empty());

@@ -2,10 +2,11 @@
 
 use super::transfer::InstallSnapshotError;
 use super::{Peers, corruption, own_report, snapshots};
+use crate::snapshot::SNAPSHOT_STEPS_WAITING_MAX;
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_api::{Backend as _, Token};
-use tenet_base::{LeaseId, MemberId, Revision, limits};
+use tenet_base::{LeaseId, MemberId, Revision};
 use tenet_member::corruption::HashKv;
 use tenet_member::{AuthInfo, Input, Witness};
 use tenet_peer::{
@@ -42,7 +43,7 @@ impl Handler for Peers {
             let process =
                 |error: InstallSnapshotError| ReceiveSnapshotError::Process(error.to_string());
             if database.form() == Form::Entries {
-                let (to, pieces) = mpsc::channel(limits::SNAPSHOT_STEPS_WAITING_MAX);
+                let (to, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
                 let taken = node.receive_entries(message, &path, pieces);
                 let (passed, taken) = tokio::join!(snapshots::pass_on(database, to), taken);
                 // If the member stops receiving early, `taken` has the reason.

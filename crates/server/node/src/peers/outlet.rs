@@ -4,13 +4,28 @@ use super::renewals::Renewed;
 use super::{Peers, snapshots, urls_of};
 use crate::members::Matched;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
-use tenet_base::{Index, LeaseId, MemberId, limits};
+use tenet_base::{Index, LeaseId, MemberId};
 use tenet_member::{ForwardError, Input, Witness};
 use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError, ResponseFuture};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
+
+/// Requests with the renewals of a single stream that a follower has under way to Tenet, each on a connection.
+const PEER_RENEWAL_CALLS_MAX: usize = 64;
+/// Requests with the renewals of many streams that a follower has under way.
+const PEER_SHARED_RENEWAL_CALLS_MAX: usize = 32;
+/// Queries of a lease's time to live that a follower has under way, also to etcd.
+const PEER_QUERY_CALLS_MAX: usize = 32;
+// Six followers leave a quarter of the leader's connections to Raft and other requests.
+const _: () = assert!(
+    6 * (PEER_RENEWAL_CALLS_MAX + PEER_SHARED_RENEWAL_CALLS_MAX + PEER_QUERY_CALLS_MAX)
+        <= tenet_base::limits::PEER_CONNECTIONS_MAX / 4 * 3
+);
+/// Renewals that one member requests from another in parallel if that member accepts only one in a
+/// request, as etcd does.
+const LEASE_RENEWALS_APART_MAX: usize = 16;
 
 /// The clients for what callers make this member forward, which could otherwise use up the connections of the
 /// leader. Each kind has its own limit, so that it cannot delay the others.
@@ -23,9 +38,9 @@ pub(super) struct LeaseClients {
 impl LeaseClients {
     pub(super) fn of(client: &Client) -> LeaseClients {
         LeaseClients {
-            shared: client.limited_to(limits::PEER_SHARED_RENEWAL_CALLS_MAX),
-            alone: client.limited_to(limits::PEER_RENEWAL_CALLS_MAX),
-            queries: client.limited_to(limits::PEER_QUERY_CALLS_MAX),
+            shared: client.limited_to(PEER_SHARED_RENEWAL_CALLS_MAX),
+            alone: client.limited_to(PEER_RENEWAL_CALLS_MAX),
+            queries: client.limited_to(PEER_QUERY_CALLS_MAX),
         }
     }
 }
@@ -163,7 +178,7 @@ async fn renew_alone(
     };
     let renewals = stream::iter(leases).map(renew);
     renewals
-        .buffered(limits::LEASE_RENEWALS_APART_MAX)
+        .buffered(LEASE_RENEWALS_APART_MAX)
         .try_collect()
         .await
 }

@@ -14,14 +14,17 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits::{
-    LEASE_RENEWALS_GATHER_MS, LEASE_RENEWALS_SHARED_MS, LEASE_RENEWALS_TOGETHER_MAX,
-};
+use tenet_base::limits::LEASE_RENEWALS_TOGETHER_MAX;
 use tenet_base::{LeaseId, MemberId};
 use tenet_member::ForwardError;
 use tenet_peer::ResponseFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+
+/// How long renewals wait for the response to the last request before they are forwarded in the next.
+const LEASE_RENEWALS_GATHER_MS: u64 = 20;
+/// How long streams wait for the response to a shared request before each also asks by itself.
+const LEASE_RENEWALS_SHARED_MS: u64 = 500;
 
 /// The TTLs in seconds, or `None` if each stream has to ask by itself.
 pub(super) type Renewed = Result<Option<Vec<i64>>, ForwardError>;

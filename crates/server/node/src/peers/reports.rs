@@ -10,11 +10,13 @@ use crate::metrics;
 use std::time::{Duration, Instant};
 use tenet_api::metrics::Page;
 use tenet_base::MemberId;
-use tenet_base::limits::PEER_REPORT_MS;
 use tenet_peer::CallError;
 use tenet_proto::etcdserverpb::StatusResponse;
 use tenet_proto::tenetpb::SelfReport;
 use tokio::time::timeout;
+
+/// Time for a peer to report its status.
+const PEER_REPORT_MS: u64 = 2_000;
 
 /// The report of this member. It has no keys and no names of users.
 pub(crate) fn own_report(node: &Node) -> SelfReport {

@@ -3,13 +3,13 @@
 //! Both run on a background thread. The state of this member changes only once a snapshot is whole.
 
 use crate::node::Node;
+use crate::snapshot::SNAPSHOT_STEPS_WAITING_MAX;
 use crate::snapshot::paced;
 use bytes::Bytes;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use tenet_base::limits;
 use tenet_bolt::{Source, SourceError};
 use tenet_disk::{LateWrites, ScratchFile};
 use tenet_member::{
@@ -182,7 +182,7 @@ impl Node {
                 term: export.applied.1.get(),
             }),
         };
-        let (sender, pieces) = mpsc::channel(limits::SNAPSHOT_STEPS_WAITING_MAX);
+        let (sender, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
         let pacer = self.pacer.clone();
         let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {

@@ -9,14 +9,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tenet_base::Revision;
+use tenet_base::limits::STALLED_BYTES_MAX;
 use tenet_mvcc::View;
 use tenet_state::{Authorized, StateViews};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Sweeps without a read after which a response counts as stalled.
 const STALLED_SWEEPS: u32 = 3;
-/// Bytes of deleted files and buffers that stalled responses may keep: so many, and a quarter of the quota, at most.
-const STALLED_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// The views of all long responses.
 #[derive(Debug)]

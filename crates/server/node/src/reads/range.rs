@@ -9,7 +9,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Instant;
 use tenet_api::{Call, LongResponse, Messages, Opened, Status};
-use tenet_base::limits::RANGE_STEP_ENTRIES;
+use tenet_base::sizes::RANGE_STEP_ENTRIES;
 use tenet_member::AuthInfo;
 use tenet_mvcc::Opened as Found;
 use tenet_mvcc::{LongRange, MvccError, RangeChunk, RangeStream, SortedRange, View};

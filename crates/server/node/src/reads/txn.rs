@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tenet_api::{Answer, Call, LongResponse, Status};
 use tenet_base::Revision;
-use tenet_base::limits::RANGE_STEP_ENTRIES;
+use tenet_base::sizes::RANGE_STEP_ENTRIES;
 use tenet_member::{AuthInfo, Write};
 use tenet_mvcc::{View, deferred};
 use tenet_proto::etcdserverpb::{RangeResponse, TxnRequest, TxnResponse};

@@ -1,7 +1,7 @@
 //! Tests of writes that return values from a real disk.
 
 use super::{Node, damage, options, put, start, value_of};
-use tenet_base::limits::RANGE_PIECE_KEYS;
+use tenet_base::sizes::RANGE_PIECE_KEYS;
 use tenet_node::Options;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{DeleteRangeRequest, PutRequest};

@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 use tenet_api::WatchStream;
-use tenet_base::limits::WATCH_COSTLY_PLACES_MIN;
+use tenet_base::sizes::WATCH_COSTLY_PLACES_MIN;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
 use tenet_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use tenet_proto::prost::Message as _;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tenet_base::MemberId;
-use tenet_base::limits::PEER_SILENCE_MS;
+use tenet_base::sizes::PEER_SILENCE_MS;
 use tenet_peer::DatabaseStream;
 use tenet_proto::peer::Form;
 use tenet_proto::peer::snapshot::encode_head;

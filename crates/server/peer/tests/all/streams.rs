@@ -8,9 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tenet_base::MemberId;
-use tenet_base::limits::{
-    PEER_CHUNK_BYTES, PEER_DIAL_INTERVAL_MS, PEER_POSTS_WAITING_MAX, PEER_QUEUE_MESSAGES_MAX,
-};
+use tenet_base::limits::PEER_QUEUE_MESSAGES_MAX;
+use tenet_base::sizes::{PEER_CHUNK_BYTES, PEER_DIAL_INTERVAL_MS, PEER_POSTS_WAITING_MAX};
 use tenet_peer::PeerUrl;
 use tenet_proto::raftpb::{Entry, Message, MessageType};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

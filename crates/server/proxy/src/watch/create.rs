@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use std::time::Duration;
-use tenet_base::limits;
+use tenet_base::sizes::CLIENT_STREAM_WAIT_MS;
 use tenet_client::{Client, KeyRange};
 use tenet_proto::Code;
 use tenet_proto::etcdserverpb::request_op::Request;
@@ -71,7 +71,7 @@ pub(super) async fn check(client: Client, range: KeyRange) -> Result<ResponseHea
             Ok(answer) => return Ok(answer.header.unwrap_or_default()),
             // The client of a watch does not repeat its creation.
             Err(error) if error.code() == Code::Unavailable => {
-                tokio::time::sleep(Duration::from_millis(limits::CLIENT_STREAM_WAIT_MS)).await;
+                tokio::time::sleep(Duration::from_millis(CLIENT_STREAM_WAIT_MS)).await;
             }
             Err(error) => return Err(rejection(error.code(), &text(&error))),
         }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
-use tenet_base::limits;
+use tenet_base::sizes::WATCH_RESPONSE_BYTES;
 use tenet_client::{Client, KeyRange, Update, Watch, WatchError, WatchOptions};
 use tenet_proto::ApiError;
 use tokio::sync::Notify;
@@ -12,6 +12,10 @@ use tokio::sync::Notify;
 use super::create::{check, rejection};
 use super::history::{Follower, History, Read, SegmentId, Subscription, Task};
 use super::inbox::End;
+
+/// How long a proxy with a full buffer waits for slow watchers. Later they read the events from the
+/// cluster again.
+const PROXY_SLOW_WATCHER_MS: u64 = 100;
 
 /// Pause before progress is asked for again. A server does not respond while a watch is new.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -49,7 +53,7 @@ impl WatchedRange {
         reader: &Reader,
         subscription: impl FnOnce() -> Subscription,
     ) -> Read {
-        let bytes_max = limits::WATCH_RESPONSE_BYTES;
+        let bytes_max = WATCH_RESPONSE_BYTES;
         let read = self.history.lock().read(follower, bytes_max, subscription);
         match &read {
             Read::Missing(segment) => {
@@ -149,7 +153,7 @@ impl WatchedRange {
         if !self.history.lock().is_full(segment) {
             return;
         }
-        let patience = Duration::from_millis(limits::PROXY_SLOW_WATCHER_MS);
+        let patience = Duration::from_millis(PROXY_SLOW_WATCHER_MS);
         let read = self.until(|history| (!history.is_full(segment)).then_some(()));
         if tokio::time::timeout(patience, read).await.is_err() {
             self.history.lock().drop_oldest(segment);

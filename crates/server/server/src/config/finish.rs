@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 use std::time::Duration;
+use tenet_base::sizes::{SNAPSHOT_CATCHUP_ENTRIES, SNAPSHOT_COUNT, WATCH_PROGRESS_INTERVAL_MS};
 
 use tenet_base::limits;
 use tenet_cli::flag::Flag;
@@ -128,14 +129,11 @@ impl Start<'_> {
             name: settings.text(&member::NAME).to_owned(),
             data_dir: settings.text(&member::DATA_DIR).into(),
             wal_dir: (!wal_dir.is_empty()).then(|| wal_dir.into()),
-            snapshot_count: or(
-                settings.uint(&member::SNAPSHOT_COUNT),
-                limits::SNAPSHOT_COUNT,
-            ),
+            snapshot_count: or(settings.uint(&member::SNAPSHOT_COUNT), SNAPSHOT_COUNT),
             auto_compaction: retention(settings),
             snapshot_catchup_entries: or(
                 settings.uint(&member::SNAPSHOT_CATCHUP_ENTRIES),
-                limits::SNAPSHOT_CATCHUP_ENTRIES,
+                SNAPSHOT_CATCHUP_ENTRIES,
             ),
             heartbeat_ms: settings.uint(&member::HEARTBEAT_INTERVAL),
             election_timeout_ms: settings.uint(&member::ELECTION_TIMEOUT),
@@ -264,13 +262,13 @@ impl Start<'_> {
                 &member::SNAPSHOT_COUNT,
                 "updating snapshot-count to default",
                 "snapshot-count",
-                limits::SNAPSHOT_COUNT,
+                SNAPSHOT_COUNT,
             ),
             (
                 &member::SNAPSHOT_CATCHUP_ENTRIES,
                 "updating snapshot catch-up entries to default",
                 "snapshot-catchup-entries",
-                limits::SNAPSHOT_CATCHUP_ENTRIES,
+                SNAPSHOT_CATCHUP_ENTRIES,
             ),
         ] {
             if settings.uint(flag) == 0 {
@@ -332,7 +330,7 @@ fn or<T: Default + PartialEq>(value: T, default: T) -> T {
 fn watch_progress_interval(settings: &Settings) -> Duration {
     let given = settings.duration(&features::WATCH_PROGRESS_NOTIFY_INTERVAL);
     if given.0 <= 0 {
-        return Duration::from_millis(limits::WATCH_PROGRESS_INTERVAL_MS);
+        return Duration::from_millis(WATCH_PROGRESS_INTERVAL_MS);
     }
     given.to_std().max(WATCH_PROGRESS_INTERVAL_MIN)
 }

@@ -1,7 +1,7 @@
 //! Reads the configuration file, with the errors of etcd, and adjusts its values as etcd does
 //! before they are checked.
 
-use tenet_base::limits;
+use tenet_base::sizes::CONFIG_FILE_BYTES_MAX;
 use tenet_cli::file::{self, Mismatch};
 use tenet_cli::flag::Kind;
 use tenet_cli::go::error_words;
@@ -60,7 +60,7 @@ fn read_document(path: &str) -> Result<yaml::Node, String> {
         |verb: &str, error: &std::io::Error| format!("{verb} {path}: {}", error_words(error));
     let file = std::fs::File::open(path).map_err(|error| words("open", &error))?;
     let mut bytes = Vec::new();
-    let limit = limits::CONFIG_FILE_BYTES_MAX as u64;
+    let limit = CONFIG_FILE_BYTES_MAX as u64;
     file.take(limit + 1)
         .read_to_end(&mut bytes)
         .map_err(|error| words("read", &error))?;

@@ -3,7 +3,9 @@
 use super::format::{Builder, Source};
 use pprof::{ProfilerGuardBuilder, Report, Symbol};
 use std::time::Duration;
-use tenet_base::limits::PROFILE_SECONDS_MAX;
+
+/// The longest profile.
+const PROFILE_SECONDS_MAX: u64 = 600;
 
 /// Samples per second of CPU time. Not a multiple of common intervals, so that timers do not hide.
 const FREQUENCY_HZ: i32 = 99;

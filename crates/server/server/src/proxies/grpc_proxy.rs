@@ -1,5 +1,6 @@
 //! `tenet grpc-proxy start`: serves the API of another cluster.
 
+use crate::running::DRAIN_MS;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_api::metrics::Collectors;
@@ -19,6 +20,9 @@ use super::pages::ProxyPages;
 use super::{Failure, flags, run_until_signal, srv, tls};
 use crate::init::{self, Received, Signals};
 use crate::log;
+
+/// Time between two checks of a proxy whether the cluster has a leader.
+const PROXY_LEADER_CHECK_MS: u64 = 100;
 
 /// The time to get the member list.
 const SYNC_PATIENCE: Duration = Duration::from_secs(5);
@@ -95,7 +99,7 @@ async fn serve(settings: &Settings, options: &ProxyOptions) -> Result<Received, 
     let signal = signals.next().await;
     let entry = Entry::new(Level::Info, "received signal; shutting down");
     log::write(&entry.with("signal", signal.name));
-    let grace = Duration::from_millis(limits::DRAIN_MS);
+    let grace = Duration::from_millis(DRAIN_MS);
     serving.stop(grace).await;
     let message = "stop listening gRPC proxy client requests";
     log::write(&Entry::new(Level::Info, message).with("address", address));
@@ -182,6 +186,6 @@ fn serve_options(
         collectors: Collectors::default(),
         pages: Some(Arc::new(pages)),
         json: false,
-        election_timeout: Duration::from_millis(limits::PROXY_LEADER_CHECK_MS),
+        election_timeout: Duration::from_millis(PROXY_LEADER_CHECK_MS),
     })
 }

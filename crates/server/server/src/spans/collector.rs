@@ -16,9 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use tenet_api::TracedCall;
-use tenet_base::limits::{
-    SPANS_GROUP_CALLS, SPANS_GROUPED_REQUEST_BYTES_MAX, SPANS_SENT_BYTES, SPANS_WAITING_BYTES_MAX,
-};
+use tenet_base::limits::SPANS_WAITING_BYTES_MAX;
 use tokio::runtime;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -30,6 +28,14 @@ use tonic::{Code, Status};
 use super::otlp;
 use super::responses::{Rejected, rejected, retry_after};
 use crate::config::TracingSettings;
+
+/// Bytes of spans that are sent without waiting for more.
+const SPANS_SENT_BYTES: usize = 512 * 1024;
+/// Traced calls that are encoded together. For one call in a hundred the encoder is in no cache, which
+/// makes it several times as slow.
+const SPANS_GROUP_CALLS: usize = 128;
+/// A traced call with a longer request does not wait for its group, which would keep it in memory.
+const SPANS_GROUPED_REQUEST_BYTES_MAX: usize = 16 * 1024;
 
 const EXPORT: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 /// OpenTelemetry's variables with headers for the collector. The first that is set counts.

@@ -20,8 +20,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tenet_api::{Backend, Caller, Front, Method, Status};
+use tenet_api::{Backend, Caller, Front, Status};
 use tenet_base::limits;
+use tenet_base::limits::{OWN_UNSENT_BYTES, SCARCE_UNSENT_BYTES};
 use tenet_http2::{Connection, Ended, Reason, RequestBody, RequestHead, Responder};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
@@ -34,11 +35,6 @@ const TURN_CALLS_MAX: usize = 512;
 /// Maximum number of calls that start together. It is small, because the size of the responses is
 /// known only once the calls have run.
 const STARTS_MAX: usize = 32;
-/// Unsent bytes of a connection that are not charged to the budget. While that is used up, no further calls
-/// start beyond them.
-const OWN_UNSENT_BYTES: usize = 512 * 1024;
-/// The same together with the large responses that its calls hold.
-const SCARCE_UNSENT_BYTES: usize = 8 * 1024 * 1024;
 /// Time for the last frames of a connection to leave.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 

@@ -20,7 +20,6 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tenet_api::{Backend, Budget, Call, Front, LeaderLoss, Pieces, Record, Status};
-use tenet_base::limits;
 use tenet_proto::Code;
 use tokio::time::{Sleep, sleep_until};
 
@@ -133,7 +132,7 @@ impl<S: Session> SessionDriver<S> {
         let held = !self.outbox.has_room();
         let mut more = false;
         self.outbox.is_frugal = budget.is_used_up();
-        for _ in 0..limits::STREAM_TURN_MESSAGES {
+        for _ in 0..STREAM_TURN_MESSAGES {
             let took = match self.take_request(exchange, cx) {
                 Ok(took) => took,
                 Err(status) => {
@@ -260,3 +259,6 @@ fn undecodable() -> Status {
 #[cfg(test)]
 #[path = "duplex_tests.rs"]
 mod tests;
+
+/// Messages that a bidirectional stream receives or sends before it yields.
+const STREAM_TURN_MESSAGES: usize = 256;

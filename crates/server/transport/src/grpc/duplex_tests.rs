@@ -12,6 +12,7 @@ use h2::{RecvStream, SendStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tenet_base::sizes::CONNECTION_FRAMED_BYTES;
 use tenet_proto::etcdserverpb::LeaseKeepAliveRequest;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -338,7 +339,7 @@ async fn bytes_that_wait_for_the_socket_are_bounded_over_all_streams() {
     settle().await;
     let held = source.given.load(Ordering::SeqCst) as usize * BODY_BYTES;
     // Each stream has one message that waits, beside what is framed.
-    let allowed = 2 * limits::CONNECTION_FRAMED_BYTES + 100 * BODY_BYTES;
+    let allowed = 2 * CONNECTION_FRAMED_BYTES + 100 * BODY_BYTES;
     assert!(held >= 100 * BODY_BYTES, "{held} bytes");
     assert!(held <= allowed, "{held} bytes are held for one client");
     client.reads.send_replace(true);

@@ -22,10 +22,15 @@ use tenet_api::{
     Backend, Budget, Call, Caller, Front, Kind, LeaderLoss, Method, Origin, Record, Rpc, Status,
     Steps,
 };
-use tenet_base::limits::{DEADLINE_MARGIN_MS, STREAM_QUEUED_BYTES_MAX};
 use tenet_http2::{RequestBody, Responder};
 use tenet_proto::Code;
 use tokio::time::{Instant, sleep_until};
+
+/// A call that is canceled at most so long before its deadline counts as timed out: its request may
+/// have taken that much longer to arrive than its reset.
+const DEADLINE_MARGIN_MS: u64 = 50;
+/// A stream that has queued more than this waits for its client before it sends another message.
+pub(crate) const STREAM_QUEUED_BYTES_MAX: usize = 16 * 1024;
 
 /// Maximum size of a message that etcd sends.
 const MESSAGE_BYTES_MAX: u64 = i32::MAX as u64;

@@ -20,7 +20,7 @@ use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 use tenet_api::{Budget, LongResponse, Method, Pieces, Status};
-use tenet_base::limits::{RANGE_PIECE_BYTES, READ_BYTES_MAX};
+use tenet_base::sizes::{RANGE_PIECE_BYTES, READ_BYTES_MAX};
 use tenet_proto::etcdserverpb::RangeResponse;
 use tokio::time::{Sleep, sleep_until};
 

@@ -6,12 +6,12 @@
 use super::head::{ContentType, Rejection};
 use super::sides::{Gone, Outgoing};
 use super::trailers;
+use crate::grpc::exchange::STREAM_QUEUED_BYTES_MAX;
 use bytes::Bytes;
 use http::StatusCode;
 use std::future::poll_fn;
 use std::task::{Context, Poll, ready};
 use tenet_api::Status;
-use tenet_base::limits::STREAM_QUEUED_BYTES_MAX;
 use tenet_http2::{CommonFields, Fields, Responder};
 use tokio::time::Instant;
 

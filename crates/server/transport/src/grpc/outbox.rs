@@ -13,7 +13,7 @@ use prost::Message;
 use std::collections::VecDeque;
 use std::task::{Context, Poll, ready};
 use tenet_api::Pieces;
-use tenet_base::limits;
+use tenet_base::sizes::STREAM_TURN_BYTES;
 
 /// Shared parts up to this size are copied, which costs less than a separate frame.
 const COPIED_BYTES_MAX: usize = 2 * 1024;
@@ -43,9 +43,7 @@ impl Outbox {
 
     /// Whether another message may be added in this turn. Must be checked before each message.
     pub(super) fn has_room(&self) -> bool {
-        self.parts.is_empty()
-            && self.gathered.len() < limits::STREAM_TURN_BYTES
-            && self.long.is_empty()
+        self.parts.is_empty() && self.gathered.len() < STREAM_TURN_BYTES && self.long.is_empty()
     }
 
     /// Adds long messages.
@@ -152,7 +150,7 @@ mod tests {
         while outbox.has_room() {
             outbox.message(&message);
         }
-        assert!(outbox.gathered.len() >= limits::STREAM_TURN_BYTES);
+        assert!(outbox.gathered.len() >= STREAM_TURN_BYTES);
     }
 
     #[test]

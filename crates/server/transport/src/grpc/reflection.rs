@@ -12,9 +12,11 @@ use super::sides::{Gone, Incoming as _, Outgoing as _, Received};
 use prost::Message as _;
 use std::sync::Arc;
 use tenet_api::{Status, reflection};
-use tenet_base::limits::REFLECTION_REQUEST_BYTES_MAX;
 use tenet_http2::{RequestBody, RequestHead, Responder};
 use tenet_proto::Code;
+
+/// Largest request to the reflection service of gRPC, which has only a name.
+const REFLECTION_REQUEST_BYTES_MAX: usize = 4 * 1024;
 
 /// Whether a request that names no method of the API is one for reflection.
 pub(super) fn takes(head: RequestHead<'_>, rejection: &Rejection) -> bool {

@@ -10,7 +10,7 @@ use super::sides::{Incoming, Outgoing};
 use std::collections::VecDeque;
 use std::task::{Context, Poll};
 use tenet_api::{AuditedWatches, Backend, Call, Front, Method, Record, Status, WatchStream};
-use tenet_base::limits;
+use tenet_base::sizes::STREAM_TURN_BYTES;
 use tenet_proto::Parted;
 use tenet_proto::etcdserverpb::WatchRequest;
 
@@ -84,7 +84,7 @@ impl<S: WatchStream> Session for Watches<S> {
             self.stream.set_frugal(out.is_frugal);
             more = match self
                 .stream
-                .pull(cx.waker(), limits::STREAM_TURN_BYTES, &mut self.ready)
+                .pull(cx.waker(), STREAM_TURN_BYTES, &mut self.ready)
             {
                 Ok(more) => more,
                 Err(error) => return Poll::Ready(error.into()),

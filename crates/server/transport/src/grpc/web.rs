@@ -16,9 +16,11 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_api::{Backend, Caller};
-use tenet_base::limits::HTTP_DISCARD_MS;
 use tenet_http2::{Fields, Gone, Reason, RequestBody, RequestHead, Responder};
 use tokio::time::timeout;
+
+/// Time for which the end of an HTTP/2 response waits for the rest of an unread body.
+const HTTP_DISCARD_MS: u64 = 1_000;
 
 /// Headers of HTTP/1.1 that HTTP/2 forbids.
 const OF_A_CONNECTION: [&str; 4] = ["connection", "keep-alive", "transfer-encoding", "upgrade"];

@@ -6,7 +6,9 @@ use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt as _, Full};
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
-use tenet_base::limits;
+
+/// Bytes of an HTTP request's body that are received although nobody reads them, as in Go.
+const HTTP_DISCARDED_BYTES_MAX: usize = 256 * 1024;
 
 /// The body of a response.
 pub(crate) enum HttpBody {
@@ -27,7 +29,7 @@ impl HttpBody {
 /// lose the response if the connection was closed before.
 pub(crate) async fn discard<D: Body<Data = Bytes>>(body: D) {
     let mut body = pin!(body);
-    let mut left = limits::HTTP_DISCARDED_BYTES_MAX;
+    let mut left = HTTP_DISCARDED_BYTES_MAX;
     while let Some(Ok(frame)) = body.frame().await {
         let bytes = frame.data_ref().map_or(0, Bytes::len);
         match left.checked_sub(bytes) {

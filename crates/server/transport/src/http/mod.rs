@@ -29,7 +29,7 @@ use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
 use tenet_api::{Backend, Caller, Front};
 use tenet_base::counters::Counter;
-use tenet_base::limits;
+use tenet_base::sizes::HTTP_HEADER_SECONDS;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
@@ -124,7 +124,7 @@ impl<B: Backend> Http<B> {
         });
         let connection = hyper::server::conn::http1::Builder::new()
             .timer(TokioTimer::new())
-            .header_read_timeout(Duration::from_secs(limits::HTTP_HEADER_SECONDS))
+            .header_read_timeout(Duration::from_secs(HTTP_HEADER_SECONDS))
             .title_case_headers(true)
             .serve_connection(TokioIo::new(socket), service)
             .with_upgrades();

@@ -8,8 +8,10 @@
 
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
-use tenet_base::limits::JSON_UNSENT_BYTES;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Bytes of a JSON response that are translated before the client has taken them.
+pub(crate) const JSON_UNSENT_BYTES: usize = 64 * 1024;
 
 /// The JSON that a stream has not sent yet.
 pub(super) struct Lines {

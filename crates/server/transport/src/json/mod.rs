@@ -39,6 +39,10 @@ pub(crate) use running::{BrokenOff, CallBody};
 pub(crate) use websocket::Session;
 use websocket::is_upgrade;
 
+/// Bytes of a JSON request for each byte of the largest message: base64 needs a third more, and there
+/// may be names and spaces.
+const JSON_BYTES_PER_MESSAGE_BYTE: usize = 2;
+
 /// The beginning of all paths, and what it was for older clients.
 const PREFIX: &str = "/v3/";
 const OLD_PREFIX: &str = "/v3beta/";
@@ -175,7 +179,7 @@ fn anonymous(caller: &Arc<Caller>) -> Arc<Caller> {
 
 /// Maximum size of JSON that is held for one message.
 fn body_bytes_max(message_bytes_max: usize) -> usize {
-    message_bytes_max.saturating_mul(limits::JSON_BYTES_PER_MESSAGE_BYTE)
+    message_bytes_max.saturating_mul(JSON_BYTES_PER_MESSAGE_BYTE)
 }
 
 fn too_long(bytes_max: usize) -> Status {

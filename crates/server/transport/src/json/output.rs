@@ -4,6 +4,7 @@
 //! the call, until that has a task of its own ([`super::running`]); only then are wakers needed.
 
 use crate::grpc::{Gone, Outgoing, PREFIX_BYTES};
+use crate::json::lines::JSON_UNSENT_BYTES;
 use bytes::{Buf as _, Bytes};
 use parking_lot::Mutex;
 use std::future::poll_fn;
@@ -11,7 +12,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use tenet_api::Status;
 use tenet_api::json::{Form, Writer};
-use tenet_base::limits::JSON_UNSENT_BYTES;
 use tenet_proto::Code;
 
 /// What a call has sent and the client was not given yet.

@@ -16,12 +16,15 @@ mod dead_end;
 
 use std::collections::BTreeSet;
 
-use tenet_base::limits;
-
 use super::evidence::{Evidence, may_change, wrote};
 use super::format::{Answer, Operation, Refusal, Request, json, millis};
 use super::model::{Lease, Outcome, Store};
 use super::report::Violation;
+
+/// Steps that the checker of a history takes back before it gives up.
+const CHECK_STEPS_BACK_MAX: usize = 100_000;
+/// Configurations that the checker of a history remembers (32 bytes each) before it gives up.
+const CHECK_CONFIGURATIONS_MAX: usize = 8_000_000;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
@@ -192,8 +195,8 @@ impl<'a> Search<'a> {
                     self.backtracks += 1;
                 }
             }
-            let over_limit = self.backtracks > limits::CHECK_STEPS_BACK_MAX
-                || self.dead.len() > limits::CHECK_CONFIGURATIONS_MAX;
+            let over_limit = self.backtracks > CHECK_STEPS_BACK_MAX
+                || self.dead.len() > CHECK_CONFIGURATIONS_MAX;
             if over_limit {
                 self.aborted = true;
                 return Err(self.verdict(true));

@@ -12,8 +12,8 @@ mod members;
 mod network;
 
 use std::collections::{BTreeMap, VecDeque};
+use tenet_base::sizes::LAB_EVENTS_MAX;
 
-use tenet_base::limits::{LAB_CELLS_MAX, LAB_EVENTS_MAX};
 use tenet_base::world::SplitMix64;
 use tenet_base::{MemberId, Rng};
 use tenet_proto::raftpb::{Entry, Message};
@@ -30,6 +30,9 @@ use crate::view::{self, Around};
 use clients::Clients;
 use members::Removals;
 use network::Network;
+
+/// Log entries and keys in the events of a run; a run that reaches this number ends there.
+const LAB_CELLS_MAX: usize = 200_000;
 
 /// The length of a tick, which is etcd's heartbeat interval.
 const TICK_US: u64 = 100_000;

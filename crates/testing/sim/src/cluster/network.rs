@@ -1,11 +1,11 @@
 //! The network of a simulated cluster: messages in flight, delays and cut links.
 //!
-//! Invariant: at most [`RAFT_WORLD_MESSAGES_MAX`] messages are in flight.
+//! Invariant: at most `RAFT_WORLD_MESSAGES_MAX` messages are in flight.
 
 use super::Fault;
 use crate::sent_state::SentState;
 use tenet_base::Rng;
-use tenet_base::limits::RAFT_WORLD_MESSAGES_MAX;
+use tenet_base::sizes::RAFT_WORLD_MESSAGES_MAX;
 use tenet_proto::raftpb::{Message, MessageType};
 
 /// Longest delay of a message, in steps.

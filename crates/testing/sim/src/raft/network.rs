@@ -1,9 +1,9 @@
 //! The simulated network: messages in flight, delayed messages, and partitions.
 //!
-//! Invariant: at most [`RAFT_WORLD_MESSAGES_MAX`] messages are in flight; others are dropped, as in
+//! Invariant: at most `RAFT_WORLD_MESSAGES_MAX` messages are in flight; others are dropped, as in
 //! any transport.
 
-use tenet_base::limits::RAFT_WORLD_MESSAGES_MAX;
+use tenet_base::sizes::RAFT_WORLD_MESSAGES_MAX;
 use tenet_base::{MemberId, Rng};
 use tenet_proto::raftpb::{Message, MessageType};
 

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use tenet_base::disk::{DRAFT_ENDING, Disk as _, DiskOp, DiskView as _, FilePath, Token};
-use tenet_base::limits::STORE_SEGMENT_BYTES;
 use tenet_base::memory_drafts::MemoryDrafts;
+use tenet_base::sizes::STORE_SEGMENT_BYTES;
 use tenet_base::{ClusterId, Index, MemberId, Revision, Term};
 use tenet_sim::disk::{Config, SimDisk, crash_points};
 use tenet_store::{Cut, Rev, SideContents, Store, open};

@@ -7,8 +7,9 @@
 
 use crate::scene::{new_disk, options};
 use std::collections::BTreeMap;
+use tenet_base::sizes::LEASE_REVOKES_IN_FLIGHT_MAX;
 use tenet_base::world::SplitMix64;
-use tenet_base::{LeaseId, Rng, limits};
+use tenet_base::{LeaseId, Rng};
 use tenet_member::Write;
 use tenet_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest};
 use tenet_proto::prost::Message as _;
@@ -380,7 +381,7 @@ fn a_put_waits_behind_one_batch_of_a_storm_at_most() {
         puts += 1;
         let behind = world.member.state().applied().0.get() - before;
         // One batch in the log, and one being proposed.
-        let allowed = 2 * limits::LEASE_REVOKES_IN_FLIGHT_MAX as u64 + 1;
+        let allowed = 2 * LEASE_REVOKES_IN_FLIGHT_MAX as u64 + 1;
         assert!(behind <= allowed, "a put waited behind {behind} entries");
         world.settle();
     }

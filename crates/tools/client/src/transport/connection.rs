@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tenet_base::sizes::CLIENT_CONNECT_TIMEOUT_MS;
 
 use http::uri::{Authority, Scheme, Uri};
 use http_body_util::BodyExt as _;
@@ -12,7 +13,6 @@ use http_body_util::combinators::MapErr;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tenet_base::limits;
 use tenet_tls::ClientTls;
 use tonic::body::Body;
 
@@ -20,6 +20,11 @@ use super::endpoint::Endpoint;
 use super::failure::Failure;
 use super::socket::{Peer, Socket};
 use crate::KeepAlive;
+
+/// Bytes that a server may send on one connection before the client has read them. Unread small
+/// messages may take half as much memory in addition to their bytes, by the rules of the library,
+/// and a stream, which may have 2 MiB in flight, must be able to be full of them.
+const CLIENT_CONNECTION_WINDOW_BYTES: u32 = 64 * 1024 * 1024;
 
 /// Servers reject pings that come more often than every five seconds.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
@@ -47,7 +52,7 @@ impl Connection {
         ),
         String,
     > {
-        let limit = Duration::from_millis(limits::CLIENT_CONNECT_TIMEOUT_MS);
+        let limit = Duration::from_millis(CLIENT_CONNECT_TIMEOUT_MS);
         tokio::time::timeout(
             limit,
             Self::open_unbounded(endpoint, authority, tls, keep_alive),
@@ -74,7 +79,7 @@ impl Connection {
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
-            .initial_connection_window_size(limits::CLIENT_CONNECTION_WINDOW_BYTES)
+            .initial_connection_window_size(CLIENT_CONNECTION_WINDOW_BYTES)
             // The limit counts over the whole life of a connection, and every call that is dropped
             // adds to it.
             .max_local_error_reset_streams(None);

@@ -6,11 +6,15 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use tenet_base::limits;
 use tenet_tls::ClientTls;
 
 use super::endpoint::Endpoint;
 use super::socket::Socket;
+
+/// Largest page that the client fetches by HTTP, such as the metrics of a member.
+const CLIENT_PAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Time for a page that the client fetches by HTTP.
+const CLIENT_PAGE_TIMEOUT_MS: u64 = 10_000;
 
 /// Gets a page. The error is text for a log.
 pub(crate) async fn get(
@@ -18,7 +22,7 @@ pub(crate) async fn get(
     tls: Option<ClientTls>,
     path: &str,
 ) -> Result<Bytes, String> {
-    let patience = Duration::from_millis(limits::CLIENT_PAGE_TIMEOUT_MS);
+    let patience = Duration::from_millis(CLIENT_PAGE_TIMEOUT_MS);
     let fetching = tokio::time::timeout(patience, fetch(endpoint, tls, path));
     fetching
         .await
@@ -42,7 +46,7 @@ async fn fetch(endpoint: &Endpoint, tls: Option<ClientTls>, path: &str) -> Resul
         if !status.is_success() {
             return Err(format!("the server responded with {status}"));
         }
-        let body = Limited::new(response.into_body(), limits::CLIENT_PAGE_BYTES_MAX);
+        let body = Limited::new(response.into_body(), CLIENT_PAGE_BYTES_MAX);
         let body = body.collect().await.map_err(|error| error.to_string())?;
         Ok(body.to_bytes())
     };

@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tenet_base::limits;
 use tenet_tls::ClientTls;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
@@ -18,6 +17,9 @@ use super::connection::Connection;
 use super::endpoint::Endpoint;
 use super::page;
 use crate::KeepAlive;
+
+/// Longest wait of the client between two attempts to connect to one endpoint.
+const CLIENT_CONNECT_WAIT_MS_MAX: u64 = 5_000;
 
 pub(crate) struct Pool {
     /// The first endpoint of the settings. It names the cluster in logs and headers.
@@ -246,7 +248,7 @@ impl ConnectWait {
     }
 
     fn next(&mut self) -> Duration {
-        let limit = Duration::from_millis(limits::CLIENT_CONNECT_WAIT_MS_MAX);
+        let limit = Duration::from_millis(CLIENT_CONNECT_WAIT_MS_MAX);
         let base = Self::FIRST
             .saturating_mul(1 << self.failures.min(16))
             .min(limit);
@@ -270,7 +272,7 @@ mod tests {
     fn waits_grow_to_a_limit() {
         let mut wait = ConnectWait::default();
         let waits: Vec<Duration> = (0..20).map(|_| wait.next()).collect();
-        let limit = Duration::from_millis(limits::CLIENT_CONNECT_WAIT_MS_MAX);
+        let limit = Duration::from_millis(CLIENT_CONNECT_WAIT_MS_MAX);
         assert!(waits[0] < waits[2] && waits[2] < waits[19], "{waits:?}");
         assert!((limit / 2..limit * 2).contains(&waits[19]), "{waits:?}");
     }

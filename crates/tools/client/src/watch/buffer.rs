@@ -3,10 +3,10 @@
 //! Invariant: the update that passes the limit is kept, since it has been received, and closes the
 //! buffer. The buffer takes nothing more until the reader has read half of it.
 
+use crate::WATCH_BUFFER_BYTES_MAX;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tenet_base::limits;
 use tenet_proto::mvccpb::{Event, KeyValue};
 use tokio::sync::Notify;
 
@@ -65,7 +65,7 @@ impl Buffer {
         let len = len_bytes(&update);
         state.len_bytes += len;
         state.updates.push_back((update, len));
-        state.closed |= state.len_bytes > limits::CLIENT_WATCH_BUFFER_BYTES_MAX;
+        state.closed |= state.len_bytes > WATCH_BUFFER_BYTES_MAX;
         let room = if state.closed {
             DiskSpace::No
         } else {
@@ -91,8 +91,7 @@ impl Buffer {
             }
             None => state.end.clone().map(Err),
         };
-        let has_room_again =
-            state.closed && state.len_bytes <= limits::CLIENT_WATCH_BUFFER_BYTES_MAX / 2;
+        let has_room_again = state.closed && state.len_bytes <= WATCH_BUFFER_BYTES_MAX / 2;
         state.closed &= !has_room_again;
         Taken {
             update,
@@ -158,7 +157,7 @@ mod tests {
     #[test]
     fn a_full_buffer_has_room_again_once_half_of_it_is_read() {
         let buffer = Buffer::default();
-        let piece = limits::CLIENT_WATCH_BUFFER_BYTES_MAX / 8;
+        let piece = WATCH_BUFFER_BYTES_MAX / 8;
         let mut pushed = 1;
         while buffer.push(events(piece)) == DiskSpace::Yes {
             pushed += 1;

@@ -15,7 +15,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use tenet_base::limits;
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::watch_create_request::FilterType;
 use tenet_proto::etcdserverpb::watch_request::RequestUnion;
@@ -139,7 +138,7 @@ impl Mux {
     pub(super) fn next_request(&mut self) -> Option<WatchRequest> {
         let request = if let Some(id) = self.to_cancel.pop_front() {
             RequestUnion::CancelRequest(WatchCancelRequest { watch_id: id.0 })
-        } else if self.creating.len() < limits::CLIENT_WATCH_CREATES_MAX
+        } else if self.creating.len() < CLIENT_WATCH_CREATES_MAX
             && let Some(request) = self.next_creation()
         {
             RequestUnion::CreateRequest(request)
@@ -156,7 +155,7 @@ impl Mux {
     }
 
     pub(super) fn has_request(&self) -> bool {
-        let creates = self.creating.len() < limits::CLIENT_WATCH_CREATES_MAX;
+        let creates = self.creating.len() < CLIENT_WATCH_CREATES_MAX;
         !self.to_cancel.is_empty()
             || (creates && !self.waiting.is_empty())
             || (self.progress_wanted && self.waiting.is_empty())
@@ -421,3 +420,6 @@ fn is_about_token(reason: &str) -> bool {
 #[cfg(test)]
 #[path = "mux_tests.rs"]
 mod tests;
+
+/// Watches on one stream of the client that were requested and not confirmed by the server yet.
+pub(crate) const CLIENT_WATCH_CREATES_MAX: usize = 64;

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::KeyRange;
+use crate::WATCH_BUFFER_BYTES_MAX;
 use crate::watch::buffer::Taken;
+use crate::watch::mux::CLIENT_WATCH_CREATES_MAX;
 use std::assert_matches;
 use tenet_proto::mvccpb::KeyValue;
 
@@ -289,7 +291,7 @@ fn an_invalid_token_is_renewed_once() {
 #[test]
 fn a_slow_reader_parks_its_watch_and_resumes_it_without_a_gap() {
     let (mut mux, key, buffer) = active(options());
-    let piece = limits::CLIENT_WATCH_BUFFER_BYTES_MAX / 4;
+    let piece = WATCH_BUFFER_BYTES_MAX / 4;
     let mut revision = 10;
     while mux.to_cancel.is_empty() {
         revision += 1;
@@ -344,7 +346,7 @@ fn dropped_watches_leave_nothing_behind() {
 #[test]
 fn creations_under_way_are_limited() {
     let mut mux = Mux::default();
-    let max = limits::CLIENT_WATCH_CREATES_MAX;
+    let max = CLIENT_WATCH_CREATES_MAX;
     for _ in 0..=max {
         watch(&mut mux, options());
     }

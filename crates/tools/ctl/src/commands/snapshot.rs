@@ -12,9 +12,9 @@ use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path as FilePath;
 use std::time::{Duration, Instant};
+use tenet_base::sizes::STORE_UNSYNCED_BYTES_MAX;
 
 use aws_lc_rs::digest::{Context, SHA256};
-use tenet_base::limits::{SNAPSHOT_SAVE_BLOBS_MAX, SNAPSHOT_SAVE_STEP_BYTES};
 use tenet_cli::go::GoDuration;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::print::size::bytes_si;
@@ -29,6 +29,11 @@ use crate::flags::{COMMAND_TIMEOUT, CONSISTENCY};
 use crate::invocation::{Invocation, Session, log};
 use crate::snapshot_file::{SUM_BYTES, digits, go_error, has_sum};
 use crate::tree::{Command, Run, Section};
+
+/// Bytes of a saved snapshot that are written at once.
+const SNAPSHOT_SAVE_STEP_BYTES: u64 = 512 * 1024;
+/// Messages of a saved snapshot that wait to be written.
+const SNAPSHOT_SAVE_BLOBS_MAX: usize = 16;
 
 pub(super) static COMMAND: Command = Command {
     commands: &[&SAVE, &restore_keys::COMMAND],
@@ -283,7 +288,7 @@ impl PartFile {
     fn write(&mut self, blob: &[u8]) -> io::Result<()> {
         self.file.write_all(blob)?;
         self.unsynced_bytes += blob.len() as u64;
-        if self.unsynced_bytes >= tenet_base::limits::STORE_UNSYNCED_BYTES_MAX {
+        if self.unsynced_bytes >= STORE_UNSYNCED_BYTES_MAX {
             self.unsynced_bytes = 0;
             self.file.flush()?;
             let file = self.file.get_ref();

@@ -1,6 +1,7 @@
 //! Builds a state from a snapshot.
 
 use tenet_base::Revision;
+use tenet_base::sizes::LEARNERS_MAX;
 use tenet_bolt::BoltError;
 use tenet_datadir::NewCluster;
 use tenet_member::{TakeInError, take_in};
@@ -61,7 +62,7 @@ pub(super) fn config() -> tenet_state::Config {
         member: tenet_base::MemberId(0),
         min_lease_ttl_s: 0,
         quota_bytes: 0,
-        learners_max: tenet_base::limits::LEARNERS_MAX,
+        learners_max: LEARNERS_MAX,
     }
 }
 

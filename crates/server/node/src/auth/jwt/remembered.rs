@@ -6,8 +6,12 @@
 use foldhash::quality::RandomState;
 use parking_lot::RwLock;
 use std::collections::HashMap;
-use tenet_base::limits::{JWT_REMEMBERED_LEN_MAX, JWT_REMEMBERED_MAX};
+use tenet_base::limits::JWT_REMEMBERED_MAX;
 use tenet_member::AuthInfo;
+
+/// Length of the longest token that is remembered; longer ones are verified for each call. One with
+/// an RSA key of 4,096 bits has 800 bytes.
+const JWT_REMEMBERED_LEN_MAX: usize = 2_048;
 
 /// The results of checks, each up to a second since 1970.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use super::method::{METHODS, Method};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
-use tenet_base::limits::TLS_FILE_BYTES_MAX;
+use tenet_base::sizes::TLS_FILE_BYTES_MAX;
 use tenet_cli::go::GoDuration;
 use tenet_tls::{Stamp, TlsError, stamp};
 
