@@ -69,6 +69,7 @@ mod token;
 mod transport;
 mod watch;
 
+pub use client::Client;
 pub use concurrency::{ConcurrencyError, Leader, Leadership, Lock, Session};
 pub use config::{Config, ConfigError, Credentials, FailedAttempt, KeepAlive, Observer};
 pub use error::{Error, Status};
