@@ -1,6 +1,5 @@
 //! Flags for the member itself: name, directories, listeners and limits.
 
-use tenet_base::sizes::{SNAPSHOT_CATCHUP_ENTRIES, SNAPSHOT_COUNT};
 use tenet_cli::flag::{Flag, Kind};
 
 /// Why the settings of bbolt have no effect.
