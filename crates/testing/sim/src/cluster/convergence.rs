@@ -87,6 +87,7 @@ impl Cluster {
                     member.tick_at(self.now - node.started_at);
                 }
             }
+            self.forward_again();
         }
         self.violations
             .push(format!("{otherwise}: {}", self.places()));
