@@ -193,7 +193,7 @@ impl Frontend {
 
     /// Completes a header in which the state machine has set only the revision. A missing revision
     /// becomes the newest.
-    pub fn complete_header(&self, header: &mut Option<ResponseHeader>) {
+    fn complete_header(&self, header: &mut Option<ResponseHeader>) {
         let revision = header.as_ref().map_or(0, |header| header.revision);
         let revision = if revision == 0 {
             self.views.load().revision()

@@ -83,7 +83,7 @@ pub use founding::Founder;
 pub use frontend::{Frontend, Limits, Write};
 pub use identity::{Identity, RequestIds};
 pub use keeper::{CompletedJob, Keeper, KeeperInput, KeeperOutputs};
-pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal, Renewers};
+pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewers};
 pub use log_writer::{LogInput, LogOutputs, LogWriter};
 pub use messages::{Awaited, Committed, Input, JobNews, LogAppend, Notice, Outputs, Witness};
 pub use own_proposals::OwnProposals;

@@ -32,12 +32,15 @@ pub struct Watches {
 
 enum State {
     Ready(Session),
-    Reading(BoxFuture<'static, Result<(Session, Vec<Parted>, Pulled), ApiError>>),
+    Reading(BoxFuture<'static, Result<ColdPull, ApiError>>),
     Failed,
 }
 
+/// A session that is back from a blocking thread, with what it has pulled there.
+type ColdPull = (Session, Vec<Parted>, Pulled);
+
 /// A session that is freed on a blocking thread if it has many watchers.
-struct Session(WatchSession);
+struct Session(Box<WatchSession>);
 
 impl Drop for Session {
     fn drop(&mut self) {
@@ -115,7 +118,7 @@ impl Watches {
         Watches {
             node: node.clone(),
             call: call.clone(),
-            state: State::Ready(Session(node.watches.open())),
+            state: State::Ready(Session(Box::new(node.watches.open()))),
             pulled: Vec::new(),
             long: Vec::new(),
         }

@@ -71,17 +71,14 @@ pub struct LeaseCounts {
 
 /// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Renewal {
+pub(crate) enum Renewal {
     /// The lease has its full TTL again, in seconds.
     Renewed(i64),
     /// There is no such lease.
     NotFound,
     /// The waiter was registered; retry once it is completed. If `urgent`, it waits for a proposal
     /// that [`Lessor::batch`] returns.
-    Waits {
-        #[allow(missing_docs)]
-        urgent: bool,
-    },
+    Waits { urgent: bool },
     /// Another member may lead by now and have revoked the lease: send [`Input::ReadLeases`], then retry
     /// with `confirmed`.
     Unsure,
@@ -235,7 +232,7 @@ impl<W> Lessor<W> {
     }
 
     /// Whether this member leads and has all leases of earlier terms.
-    pub fn leads(&self) -> bool {
+    pub(crate) fn leads(&self) -> bool {
         self.led(&self.lock()).is_some()
     }
 
@@ -246,7 +243,7 @@ impl<W> Lessor<W> {
     /// `confirmed` means that [`Input::ReadLeases`] was completed since the last result other than
     /// [`Renewal::Unsure`]. It is needed because a replaced leader notices late: it could renew a
     /// lease that its successor has already revoked.
-    pub fn renew(
+    pub(crate) fn renew(
         &self,
         id: LeaseId,
         now_ms: u64,
@@ -491,7 +488,7 @@ impl<W> Lessor<W> {
     }
 
     /// The next batch of proposals, if there are any and enough of the last batch is applied.
-    pub fn batch(&self) -> Option<Input<W>> {
+    pub(crate) fn batch(&self) -> Option<Input<W>> {
         self.take_batch(&mut self.lock())
     }
 

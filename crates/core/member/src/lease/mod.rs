@@ -11,6 +11,7 @@ mod unapplied;
 mod waits;
 mod wheel;
 
-pub use lessor::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewal};
+pub(crate) use lessor::Renewal;
+pub use lessor::{LeaseCounts, LeaseOptions, Lessor, Remaining};
 pub use renewers::Renewers;
 pub(crate) use unapplied::UnappliedLeases;
