@@ -3,9 +3,9 @@
 //! [`Consensus`] drives the Raft core and holds the waiters of proposals and reads. [`LogWriter`]
 //! makes entries durable. [`Applier`] runs committed entries through the state machine and
 //! completes the waiters. [`Keeper`] flushes the state so that the log can be truncated. Beside the
-//! actors, [`Frontend`] checks and encodes requests on the caller's thread and runs reads on
-//! published views, and [`Lessor`] keeps the deadlines of leases. [`boot`] creates all of them from
-//! a new or an existing data directory.
+//! actors, [`Frontend`] checks and encodes requests on the caller's thread, [`Lessor`] keeps the
+//! deadlines of leases, and [`Budget`] paces background work. [`boot`] creates all of them from a new
+//! or an existing data directory.
 //!
 //! ```text
 //! Frontend ──▶ Consensus ──▶ LogWriter ──▶ disk

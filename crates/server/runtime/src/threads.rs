@@ -1,8 +1,7 @@
 //! The threads of the consensus actor, the log writer and the applier.
 //!
 //! A thread receives all messages of its mailbox, lets its actor handle them, and sends the outputs
-//! on. The keeper's thread is in
-//! [`crate::store_thread`].
+//! on. The keeper's thread is in [`crate::store_thread`].
 
 use crate::clock::SystemClock;
 use crate::fatal;

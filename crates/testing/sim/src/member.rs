@@ -156,6 +156,8 @@ pub struct SimMember {
     to_applier: Vec<ApplyInput<Client>>,
     to_keeper: Vec<KeeperInput>,
     budget: Arc<Budget>,
+    /// See [`SimMember::pace`].
+    is_paced: bool,
     /// When the log writer last submitted something.
     submitted_ms: u64,
     /// Numbers of writes that were delayed for the store, and of rests of the keeper.
@@ -253,6 +255,7 @@ impl SimMember {
             to_applier: Vec::new(),
             to_keeper: Vec::new(),
             budget: Arc::clone(&options.budget),
+            is_paced: false,
             submitted_ms: 0,
             throttled: (0, 0),
             to_router,
@@ -513,8 +516,10 @@ impl SimMember {
             result,
         };
         if owner == LOG {
-            let took_ms = self.now_ms - self.submitted_ms;
-            self.budget.synced(1_000 * self.now_ms, 1_000 * took_ms);
+            if self.is_paced {
+                let took_ms = self.now_ms - self.submitted_ms;
+                self.budget.synced(1_000 * self.now_ms, 1_000 * took_ms);
+            }
             self.to_log.push(LogInput::Completed(completion));
             return;
         }
@@ -675,8 +680,10 @@ impl SimMember {
         (self.scrubbed.0, &self.scrubbed.1)
     }
 
-    /// Gives the consensus actor the time of the last tick. From then on it holds commits back.
-    pub(crate) fn time_consensus(&mut self) {
+    /// To be called after each tick of a member whose time keeps passing. From then on it holds
+    /// commits back, and its background work rests.
+    pub(crate) fn pace(&mut self) {
+        self.is_paced = true;
         self.to_consensus.push(Input::Time(1_000 * self.now_ms));
     }
 

@@ -321,7 +321,7 @@ impl Cluster {
                 node.ticks_at = self.now + TICK_MS - 5 + self.rng.below(11);
                 member.tick_at(self.now - node.started_at);
                 if self.settings.is_throttled {
-                    member.time_consensus();
+                    member.pace();
                 }
             }
         }
