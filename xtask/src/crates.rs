@@ -49,7 +49,7 @@ pub(crate) const PLAN: &[Plan] = &[
     row("server", "dial", "", "TCP for hosts with several addresses: connecting and listening"),
     row("server", "process", "", "what Linux reports about processes: CPU time, memory, descriptors, ports"),
     row("server", "dns", "", "SRV records and names of addresses from the name servers of the system"),
-    row("server", "tls", "dns", "certificates, their reload and checks"),
+    row("server", "tls", "base, dns", "certificates, their reload and checks"),
     row("server", "http2", "base", "HTTP/2 for the server and the load generator: frames, header compression, flow control"),
     row("server", "peer", "member, dial, tls", "the transport between members: etcd's HTTP/1.1 streams, both ends"),
     row("testing", "check", "proto", "pure checkers: linearizability, watch guarantees, raft invariants, equal hashes"),

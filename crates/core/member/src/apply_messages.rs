@@ -2,7 +2,7 @@
 
 use crate::applied_operations::AppliedOperations;
 use crate::auth_info::AuthInfo;
-use crate::messages::{Awaited, Committed, Input};
+use crate::messages::{Awaited, Committed, Input, Outputs};
 use crate::space::SpaceReport;
 use crate::store_jobs::{Abandoned, StoreJob};
 use tenet_base::{Index, LeaseId, Revision, Term};
@@ -52,6 +52,33 @@ pub enum ApplyInput<W> {
     Idle,
     /// The time in milliseconds on a monotonic clock; sent about ten times a second.
     Time(u64),
+}
+
+impl<W> Outputs<W> {
+    /// Takes the messages for the applier, in the order that it needs: the waiters of forwarded
+    /// proposals before their entries, and a configuration before the entries that follow it.
+    pub fn take_applies(&mut self) -> Vec<ApplyInput<W>> {
+        let awaited = std::mem::take(&mut self.awaited);
+        let awaited = (!awaited.is_empty()).then_some(ApplyInput::Awaited(awaited));
+        let install = self.install.take().map(ApplyInput::Install);
+        let switch = self.switch.take().map(ApplyInput::Switch);
+        let configured = self.conf_states.drain(..).map(ApplyInput::Configured);
+        let committed = self.committed.drain(..).map(ApplyInput::Committed);
+        let reads = self
+            .reads
+            .drain(..)
+            .map(|(index, who)| ApplyInput::Reads(index, who));
+        let stranded = self.stranded_before.take().map(ApplyInput::Stranded);
+        stranded
+            .into_iter()
+            .chain(awaited)
+            .chain(install)
+            .chain(switch)
+            .chain(configured)
+            .chain(committed)
+            .chain(reads)
+            .collect()
+    }
 }
 
 /// The outputs of the applier.

@@ -3,7 +3,6 @@
 //! They are plain data. The caller delivers the outputs to the other actors in the order in which
 //! they were produced.
 
-use crate::apply_messages::ApplyInput;
 use crate::progress::Permit;
 use crate::proposal::{Change, Local, Proposal};
 use crate::waiter::Outcome;
@@ -189,33 +188,6 @@ pub struct Outputs<W> {
     pub notices: Vec<Notice>,
     /// The process must exit; the text says why.
     pub fatal: Option<String>,
-}
-
-impl<W> Outputs<W> {
-    /// Takes the messages for the applier, in the order that it needs: the waiters of forwarded
-    /// proposals before their entries, and a configuration before the entries that follow it.
-    pub fn take_applies(&mut self) -> Vec<ApplyInput<W>> {
-        let awaited = std::mem::take(&mut self.awaited);
-        let awaited = (!awaited.is_empty()).then_some(ApplyInput::Awaited(awaited));
-        let install = self.install.take().map(ApplyInput::Install);
-        let switch = self.switch.take().map(ApplyInput::Switch);
-        let configured = self.conf_states.drain(..).map(ApplyInput::Configured);
-        let committed = self.committed.drain(..).map(ApplyInput::Committed);
-        let reads = self
-            .reads
-            .drain(..)
-            .map(|(index, who)| ApplyInput::Reads(index, who));
-        let stranded = self.stranded_before.take().map(ApplyInput::Stranded);
-        stranded
-            .into_iter()
-            .chain(awaited)
-            .chain(install)
-            .chain(switch)
-            .chain(configured)
-            .chain(committed)
-            .chain(reads)
-            .collect()
-    }
 }
 
 impl<W> Default for Outputs<W> {
