@@ -5,6 +5,9 @@
 //! its rate, and time without one restores it. Garbage in the store raises the lowest rate, so that
 //! rewrites keep up. While nobody writes, there is no limit.
 //!
+//! Work that can wait also rests as long as its last step took, and longer after slow fsyncs. On a
+//! small machine it would otherwise take all cores without ever reaching the rate.
+//!
 //! Flushes do not pay: writes would soon wait for them.
 //!
 //! Invariants: work never stops, and no rest is longer than [`REST_US_MAX`]. Nothing here reads a
@@ -88,29 +91,36 @@ impl Budget {
         }
     }
 
-    /// Pays for a step of background work. Returns how long to rest before the next, in microseconds.
+    /// Pays for a step of background work that has just ended. Returns how long to rest before the
+    /// next, in microseconds. Work that cannot wait passes zero for `took_us`.
     #[must_use]
-    pub fn spend(&self, now_us: u64, bytes: u64) -> u64 {
+    pub fn spend(&self, now_us: u64, bytes: u64, took_us: u64) -> u64 {
         let mut bucket = self.0.lock();
         bucket.recover(now_us);
+        let mut rest_us = 0;
         if now_us < bucket.writes_until_us {
             let cost_us = bytes.saturating_mul(1_000_000) / bucket.rate();
             let from_us = bucket.paid_us.max(now_us.saturating_sub(BURST_US));
             bucket.paid_us = (from_us + cost_us).min(now_us + REST_US_MAX);
+            let yielded_us =
+                took_us.saturating_mul((1 + bucket.halvings).into()) >> bucket.raises();
+            rest_us = bucket
+                .paid_us
+                .saturating_sub(now_us)
+                .max(yielded_us.min(REST_US_MAX));
         }
-        let rest_us = bucket.paid_us.saturating_sub(now_us);
         bucket.works_until_us = now_us + rest_us + IDLE_US;
         rest_us
     }
 
     /// Like [`Budget::spend`], for work that frees disk space. It does not rest while that is urgent.
     #[must_use]
-    pub fn spend_to_free(&self, now_us: u64, bytes: u64) -> u64 {
+    pub fn spend_to_free(&self, now_us: u64, bytes: u64, took_us: u64) -> u64 {
         let is_urgent = self.0.lock().backlog.is_urgent;
         if is_urgent {
             0
         } else {
-            self.spend(now_us, bytes)
+            self.spend(now_us, bytes, took_us)
         }
     }
 
@@ -126,10 +136,15 @@ impl Bucket {
         self.changed_us += periods * RECOVERY_US;
     }
 
-    /// Each eighth of garbage beyond the first doubles the lowest rate.
+    /// Each eighth of garbage beyond the first doubles the lowest rate, and halves the rest for time.
+    fn raises(&self) -> u32 {
+        self.backlog.garbage_eighths.saturating_sub(1)
+    }
+
     fn rate(&self) -> u64 {
-        let raised = self.backlog.garbage_eighths.saturating_sub(1);
-        let halvings = self.halvings.min(HALVINGS_MAX.saturating_sub(raised));
+        let halvings = self
+            .halvings
+            .min(HALVINGS_MAX.saturating_sub(self.raises()));
         (self.bytes_per_second >> halvings).max(1)
     }
 }
@@ -164,7 +179,7 @@ mod tests {
                     self.budget.synced(self.now_us, sync_us);
                 }
                 for (bytes, until_us) in workers.iter_mut().filter(|one| one.1 <= self.now_us) {
-                    *until_us = self.now_us + self.budget.spend(self.now_us, STEP_BYTES);
+                    *until_us = self.now_us + self.budget.spend(self.now_us, STEP_BYTES, 0);
                     *bytes += STEP_BYTES;
                 }
             }
@@ -210,17 +225,28 @@ mod tests {
     }
 
     #[test]
+    fn beside_writes_a_slow_step_rests_as_long_as_it_took() {
+        let budget = Budget::new(RATE);
+        assert_eq!(budget.spend(0, 0, 3_000), 0);
+        budget.synced(0, FAST_US);
+        assert_eq!(budget.spend(0, 0, 3_000), 3_000);
+        budget.synced(0, SLOW_US);
+        assert_eq!(budget.spend(0, 0, 3_000), 6_000);
+        assert_eq!(budget.spend(0, 0, u64::MAX), REST_US_MAX);
+    }
+
+    #[test]
     fn there_is_no_rest_without_writes_or_for_urgent_work_and_never_a_long_one() {
         let budget = Budget::new(RATE);
-        assert_eq!(budget.spend(0, u64::MAX), 0);
+        assert_eq!(budget.spend(0, u64::MAX, 0), 0);
         budget.synced(0, FAST_US);
-        assert_eq!(budget.spend_to_free(0, u64::MAX), REST_US_MAX);
+        assert_eq!(budget.spend_to_free(0, u64::MAX, 0), REST_US_MAX);
         budget.set_backlog(Backlog {
             garbage_eighths: 0,
             is_urgent: true,
         });
-        assert_eq!(budget.spend_to_free(0, u64::MAX), 0);
-        assert_eq!(budget.spend(0, 1), REST_US_MAX);
-        assert_eq!(budget.spend(REST_US_MAX, u64::MAX), 0);
+        assert_eq!(budget.spend_to_free(0, u64::MAX, 0), 0);
+        assert_eq!(budget.spend(0, 1, 0), REST_US_MAX);
+        assert_eq!(budget.spend(REST_US_MAX, u64::MAX, 0), 0);
     }
 }

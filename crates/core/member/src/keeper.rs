@@ -90,6 +90,8 @@ pub struct Keeper {
     rests_until_us: u64,
     /// The bytes of the current job that are accounted for.
     moved_bytes: u64,
+    /// The bytes of the step of a rewrite that is under way, and when it began.
+    unpaid: Option<(u64, u64)>,
 }
 
 impl Keeper {
@@ -101,6 +103,7 @@ impl Keeper {
             waiting: VecDeque::new(),
             rests_until_us: 0,
             moved_bytes: 0,
+            unpaid: None,
         }
     }
 
@@ -120,7 +123,10 @@ impl Keeper {
                     self.rests_until_us = 0;
                     self.waiting.push_back(KeeperInput::Job(job));
                 }
-                other => self.waiting.push_back(other),
+                other => {
+                    self.pay(now_us);
+                    self.waiting.push_back(other);
+                }
             }
         }
         while now_us >= self.rests_until_us && out.fatal.is_none() {
@@ -167,7 +173,7 @@ impl Keeper {
         Ok(report.next_check_ms)
     }
 
-    /// Reports the last step of the job, and pays for that of a rewrite.
+    /// Reports the step of the job that has just begun.
     fn account<W>(&mut self, now_us: u64, out: &mut KeeperOutputs<W>) {
         let bytes = self.runner.moved_bytes().saturating_sub(self.moved_bytes);
         if bytes == 0 {
@@ -177,8 +183,14 @@ impl Keeper {
         let is_flush = self.runner.is_flushing();
         out.consensus
             .push(Input::Job(JobNews::Moved { bytes, is_flush }));
-        if !is_flush {
-            self.rests_until_us = now_us + self.budget.spend_to_free(now_us, bytes);
+        self.unpaid = (!is_flush).then_some((bytes, now_us));
+    }
+
+    /// Pays for the step of a rewrite once the disk has completed it.
+    fn pay(&mut self, now_us: u64) {
+        if let Some((bytes, began_us)) = self.unpaid.take() {
+            self.rests_until_us =
+                now_us + self.budget.spend_to_free(now_us, bytes, now_us - began_us);
         }
     }
 
@@ -197,7 +209,7 @@ impl Keeper {
             }
             JobResult::Abandoned(why) => ApplyInput::JobAbandoned(why),
             JobResult::Scrubbed(found) => {
-                self.rests_until_us = now_us + self.budget.spend(now_us, found.bytes);
+                self.rests_until_us = now_us + self.budget.spend(now_us, found.bytes, 0);
                 ApplyInput::Scrubbed(found)
             }
         };

@@ -40,18 +40,32 @@ impl Pacer {
         self.start + Duration::from_micros(us)
     }
 
-    /// Pays for a step of background work, and rests.
-    pub fn spend(&self, bytes: u64) {
-        thread::sleep(Duration::from_micros(
-            self.budget.spend(self.now_us(), bytes),
-        ));
+    /// Pays for a step of background work, and rests. See [`Budget::spend`].
+    pub fn spend(&self, bytes: u64, took: Duration) {
+        let rest_us = self
+            .budget
+            .spend(self.now_us(), bytes, took.as_micros() as u64);
+        thread::sleep(Duration::from_micros(rest_us));
     }
 
-    /// The same for a step that frees disk space.
+    /// Pays for each of these steps of work that can wait. A step is the making of an item and its
+    /// use, since the receiver of a snapshot often writes it to the same disk.
+    pub fn paced<T>(
+        &self,
+        steps: impl Iterator<Item = T>,
+        bytes_of: impl Fn(&T) -> u64,
+    ) -> impl Iterator<Item = T> {
+        let mut began = Instant::now();
+        steps.inspect(move |item| {
+            self.spend(bytes_of(item), began.elapsed());
+            began = Instant::now();
+        })
+    }
+
+    /// Pays for the deletion of a file, and rests.
     pub(crate) fn spend_to_free(&self, bytes: u64) {
-        thread::sleep(Duration::from_micros(
-            self.budget.spend_to_free(self.now_us(), bytes),
-        ));
+        let rest_us = self.budget.spend_to_free(self.now_us(), bytes, 0);
+        thread::sleep(Duration::from_micros(rest_us));
     }
 
     /// Notes an fsync of the WAL that has just ended.

@@ -31,12 +31,11 @@ fn run(node: &Node) {
     let disk = RealDisk::new(node.directory.roots().clone(), Arc::clone(metrics), false);
     let bytes_max = tenet_disk::cached_bytes_max(node.preload_bytes);
     let mut bytes = 0;
-    for loaded in steps(&disk, bytes_max) {
+    for loaded in node.pacer.paced(steps(&disk, bytes_max), |bytes| *bytes) {
         if node.threads.mailboxes.is_stopping() {
             return;
         }
         bytes += loaded;
-        node.pacer.spend(loaded);
     }
     if bytes > 0 {
         let took = begin.elapsed();

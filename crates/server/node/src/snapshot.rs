@@ -61,7 +61,7 @@ impl Node {
             match SnapshotFile::plan(*export) {
                 Ok(file) => {
                     let _ = announce.send(file.len_bytes());
-                    let file = paced(file, &node.pacer);
+                    let file = node.pacer.paced(file, piece_bytes);
                     if make(file, &sender, Duration::from_millis(SNAPSHOT_UNREAD_MS)) {
                         node.threads.metrics.snapshots.record(began.elapsed());
                         *node.threads.metrics.last_snapshot.lock() = Instant::now();
@@ -82,12 +82,9 @@ impl Node {
     }
 }
 
-/// Pays for each piece of a snapshot, and rests as the budget of background work says.
-pub(crate) fn paced<E>(
-    pieces: impl Iterator<Item = Result<Bytes, E>>,
-    pacer: &tenet_disk::Pacer,
-) -> impl Iterator<Item = Result<Bytes, E>> {
-    pieces.inspect(|piece| pacer.spend(piece.as_ref().map_or(0, |bytes| bytes.len() as u64)))
+/// The bytes of a piece of a snapshot, for the budget of background work.
+pub(crate) fn piece_bytes(piece: &Result<Bytes, SnapshotError>) -> u64 {
+    piece.as_ref().map_or(0, |bytes| bytes.len() as u64)
 }
 
 /// Generates the file and sends it with its checksum. Stops if the receiver is gone or takes

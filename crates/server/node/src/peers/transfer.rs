@@ -4,7 +4,7 @@
 
 use crate::node::Node;
 use crate::snapshot::SNAPSHOT_STEPS_WAITING_MAX;
-use crate::snapshot::paced;
+use crate::snapshot::piece_bytes;
 use bytes::Bytes;
 use std::fs::File;
 use std::io;
@@ -184,14 +184,16 @@ impl Node {
         };
         let (sender, pieces) = mpsc::channel(SNAPSHOT_STEPS_WAITING_MAX);
         let pacer = self.pacer.clone();
+        // Only its bytes count, not its time: the peer is behind until it is done.
+        let pay = move |piece: &_| pacer.spend(piece_bytes(piece), std::time::Duration::ZERO);
         let (begun, has_begun) = oneshot::channel();
         background::spawn("snapshot", move || match form {
             Form::Entries => {
                 let entries = EntryStream::new(*export);
-                send_all(paced(entries, &pacer), &sender, begun);
+                send_all(entries.inspect(pay), &sender, begun);
             }
             Form::File => match SnapshotFile::plan(*export) {
-                Ok(file) => send_all(paced(file, &pacer), &sender, begun),
+                Ok(file) => send_all(file.inspect(pay), &sender, begun),
                 Err(error) => send_all(std::iter::once(Err(error)), &sender, begun),
             },
         })?;
