@@ -7,7 +7,8 @@ import { expect, test } from "vitest";
 import { under } from "../keys/span.ts";
 import { readSnapshot, storedValue } from "./snapshot.ts";
 
-const fileOf = (version: string) => gunzipSync(readFileSync(`../crates/core/bolt/testdata/etcd-${version}.db.gz`));
+const fileOf = (version: string) =>
+  gunzipSync(readFileSync(`../crates/core/bolt/testdata/etcd-${version}.db.gz`));
 const read = (bytes: Uint8Array) =>
   readSnapshot(new Blob([Uint8Array.from(bytes)]), under(""), new AbortController().signal);
 
