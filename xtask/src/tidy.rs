@@ -24,7 +24,9 @@ fn problems(repo: &Repo) -> Result<Vec<String>, Failure> {
     let texts = repo.text_files()?;
     let mut problems = edges::check(repo)?;
     problems.extend(files::check(&texts));
-    problems.extend(files::check_limits(&texts));
+    for path in [crate::limits::SOURCE, "crates/core/base/src/sizes.rs"] {
+        problems.extend(files::check_limits(&texts, path));
+    }
     problems.extend(docs::stale(repo)?);
     Ok(problems)
 }

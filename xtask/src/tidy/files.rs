@@ -1,6 +1,5 @@
 //! Checks rules for single files, and that every limit is used.
 
-use crate::limits::SOURCE as LIMITS;
 use crate::repo::TextFile;
 
 /// The maximum length of a Rust file, in lines.
@@ -128,10 +127,10 @@ fn rules_in_transport(file: &TextFile) -> Vec<String> {
         .collect()
 }
 
-/// Checks that every limit is used.
-pub(super) fn check_limits(files: &[TextFile]) -> Vec<String> {
-    let Some(limits) = files.iter().find(|file| file.path == LIMITS) else {
-        return vec![format!("{LIMITS}: the file for all limits is missing")];
+/// Checks that every constant of the file at `path` is used. They are public, so the compiler does not.
+pub(super) fn check_limits(files: &[TextFile], path: &str) -> Vec<String> {
+    let Some(limits) = files.iter().find(|file| file.path == path) else {
+        return vec![format!("{path}: the file is missing")];
     };
     names_of_constants(&limits.text)
         .filter(|name| {
@@ -139,7 +138,7 @@ pub(super) fn check_limits(files: &[TextFile]) -> Vec<String> {
                 .iter()
                 .any(|file| file.path.ends_with(".rs") && mentions(file, name))
         })
-        .map(|name| format!("{LIMITS}: nothing refers to {name}; enforce it or remove it"))
+        .map(|name| format!("{path}: nothing refers to {name}; enforce it or remove it"))
         .collect()
 }
 
@@ -167,6 +166,7 @@ fn mentions(file: &TextFile, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::SOURCE as LIMITS;
 
     fn file(path: &str, text: &str) -> TextFile {
         TextFile {
@@ -225,10 +225,10 @@ mod tests {
             "pub const A_MAX: u64 = 1;\npub const A: u64 = A_MAX;\n",
         );
         let comment = file("b.rs", "//! A\n// A\nlet b = A_MAX;");
-        let problems = check_limits(&[limits.clone(), comment]);
+        let problems = check_limits(&[limits.clone(), comment], LIMITS);
         assert_eq!(problems.len(), 1, "{problems:?}");
         assert!(problems[0].contains("refers to A;"), "{problems:?}");
-        assert!(check_limits(&[limits, file("c.rs", "//! x\nf(limits::A)")]).is_empty());
-        assert_eq!(check_limits(&[]).len(), 1);
+        assert!(check_limits(&[limits, file("c.rs", "//! x\nf(limits::A)")], LIMITS).is_empty());
+        assert_eq!(check_limits(&[], LIMITS).len(), 1);
     }
 }

@@ -354,3 +354,26 @@ fn send_inputs(inputs: Vec<Input<TaskWaiter>>, urgent: bool, mailboxes: &Mailbox
         mailboxes.consensus.push_all(inputs);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenet_member::LogAppend;
+    use tenet_proto::raftpb::{Entry, HardState};
+
+    #[test]
+    fn a_member_is_under_load_while_its_last_append_is_long() {
+        let (mailboxes, metrics) = (Mailboxes::new(), Metrics::default());
+        let long = Some(LIGHT_ENTRIES_MAX + 1);
+        for (count, is_loaded) in [(None, false), (long, true), (None, true), (Some(1), false)] {
+            let mut out = Outputs::default();
+            out.appends.extend(count.map(|count| LogAppend {
+                position: None,
+                hard_state: HardState::default(),
+                entries: vec![Entry::default(); count],
+            }));
+            pass_on(out, &mailboxes, &metrics);
+            assert_eq!(mailboxes.late_wake.is_loaded(), is_loaded);
+        }
+    }
+}
