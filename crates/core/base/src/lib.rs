@@ -1,5 +1,5 @@
-//! The base of all crates of Tenet: newtypes for numbers that must not be mixed up, all limits in
-//! one file, checksums, counters, and the traits for time, randomness, cores and the disk.
+//! The base of all crates of Tenet: newtypes for numbers that must not be mixed up, limits and
+//! shared sizes, checksums, counters, and the traits for time, randomness, cores and the disk.
 //!
 //! Invariant: nothing here does I/O, reads a clock or draws a random number. Code that only uses
 //! these traits behaves the same in the server and in the simulator.

@@ -26,7 +26,7 @@ const SLOW_SYNC_US: u64 = 10_000;
 const RECOVERY_US: u64 = 250_000;
 /// The time after which the WAL, or background work, counts as idle.
 const IDLE_US: u64 = 200_000;
-/// Unused tokens are kept for this long, so that a step need not rest for the time that it took.
+/// Unused tokens are kept for this long, so that the time of a step counts towards its bytes.
 const BURST_US: u64 = 10_000;
 /// The longest rest. A peer gives a snapshot up after a few seconds of silence.
 const REST_US_MAX: u64 = 500_000;
