@@ -184,6 +184,8 @@ pub struct DiskError {
     pub reason: String,
     /// Whether there was no space left, which callers may handle separately.
     pub no_space: bool,
+    /// Whether the disk has lost the data, as opposed to a lack of rights or resources.
+    pub is_data_lost: bool,
 }
 
 impl DiskError {
@@ -195,6 +197,7 @@ impl DiskError {
             path: path.clone(),
             reason: format!("it ends before byte {}", offset + len as u64),
             no_space: false,
+            is_data_lost: true,
         }
     }
 }
@@ -288,6 +291,33 @@ pub trait DiskView {
     fn space(&self, path: &FilePath) -> Result<DiskSpace, DiskError> {
         let _ = path;
         Ok(DiskSpace::ENDLESS)
+    }
+}
+
+/// A view that reads from the disk itself, not from the page cache.
+pub struct Medium<'a>(pub &'a dyn DiskView);
+
+impl fmt::Debug for Medium<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Medium").finish_non_exhaustive()
+    }
+}
+
+impl DiskView for Medium<'_> {
+    fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
+        self.0.list(dir)
+    }
+
+    fn len(&self, path: &FilePath) -> Result<Option<u64>, DiskError> {
+        self.0.len(path)
+    }
+
+    fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.0.read_medium(path, offset, len)
+    }
+
+    fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
+        self.0.open(path)
     }
 }
 

@@ -35,6 +35,17 @@ pub enum Incident {
     SentTwice,
     /// After a failed sync, a start trusts the data in the system's cache (PostgreSQL, 2018).
     FailedSyncTrusted,
+    /// A member takes a value from a peer without comparing it with its own checksum.
+    FetchUnproven,
+    /// A store is rebuilt from a state that is older than the beginning of the log.
+    RebuiltTooOld,
+    /// A member with a damaged log starts over with its old id.
+    RejoinKeepsId,
+    /// A member does not compare its log with what its peers know that it has acknowledged.
+    RollbackUnnoticed,
+    /// A member is removed before its successor is added, so that a crash in between looks like a
+    /// removal by an operator (bitnami/charts 1640).
+    RemovedFirst,
 }
 
 #[cfg(feature = "instrumented")]
@@ -44,7 +55,7 @@ mod switch {
 
     impl Incident {
         /// All known bugs.
-        pub const ALL: [Incident; 12] = [
+        pub const ALL: [Incident; 17] = [
             Incident::AppliedApart,
             Incident::RevisionOfKeys,
             Incident::SnapshotAhead,
@@ -57,6 +68,11 @@ mod switch {
             Incident::ReadBeforeApplied,
             Incident::SentTwice,
             Incident::FailedSyncTrusted,
+            Incident::FetchUnproven,
+            Incident::RebuiltTooOld,
+            Incident::RejoinKeepsId,
+            Incident::RollbackUnnoticed,
+            Incident::RemovedFirst,
         ];
     }
 

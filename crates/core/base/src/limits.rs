@@ -265,6 +265,21 @@ pub const PEER_SNAPSHOTS_RECEIVED_MAX: usize = 2;
 /// Addresses of unknown members.
 /// At the limit: further addresses are not kept.
 pub const PEER_REMOTES_MAX: usize = 64;
+/// Values that a member fetches from a peer with one request, unless a single value is larger.
+/// At the limit: it sends further requests.
+pub const FETCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Times in a day that a member fetches damaged values.
+/// At the limit: it rebuilds its store.
+pub const FETCHES_PER_DAY_MAX: usize = 100;
+/// Times in a day that a member rebuilds its store or rejoins its cluster.
+/// At the limit: it stops trying, and says that its disk has to be replaced.
+pub const REPAIRS_PER_DAY_MAX: usize = 8;
+/// Validity of a token from `tenet ctl member token`.
+/// At the limit: `--join` is refused.
+pub const JOIN_TOKEN_MS: u64 = 15 * 60 * 1_000;
+/// Valid tokens for `--join` that one member has issued.
+/// At the limit: the oldest becomes invalid.
+pub const JOIN_TOKENS_MAX: usize = 64;
 
 // table: proxies
 

@@ -128,6 +128,7 @@ fn missing(operation: &'static str, path: &FilePath) -> DiskError {
         path: path.clone(),
         reason: "no such file or directory".to_owned(),
         no_space: false,
+        is_data_lost: false,
     }
 }
 
@@ -188,6 +189,7 @@ pub(crate) fn no_space(path: &FilePath) -> DiskError {
         path: path.clone(),
         reason: "there is no space left".to_owned(),
         no_space: true,
+        is_data_lost: false,
     }
 }
 

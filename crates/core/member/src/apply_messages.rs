@@ -5,10 +5,11 @@ use crate::auth_info::AuthInfo;
 use crate::messages::{Awaited, Committed, Input, Outputs};
 use crate::space::SpaceReport;
 use crate::store_jobs::{Abandoned, StoreJob};
+use bytes::Bytes;
 use tenet_base::{Index, LeaseId, Revision, Term};
 use tenet_proto::raftpb::ConfState;
 use tenet_state::{Access, Fatal, State};
-use tenet_store::{Done, Scrubbed};
+use tenet_store::{Done, Rev, Scrubbed};
 use tenet_wal::Position;
 
 /// An input of the applier.
@@ -18,6 +19,8 @@ pub enum ApplyInput<W> {
     Awaited(Vec<Awaited<W>>),
     /// The proposals that are awaited by now went to a leader that has failed before this term.
     Stranded(Term),
+    /// The same if its process is gone, so that it passes none of them on.
+    Orphaned(Term),
     /// Committed entries, contiguous with the previous ones.
     Committed(Committed<W>),
     /// Makes the state of a snapshot durable.
@@ -42,10 +45,14 @@ pub enum ApplyInput<W> {
     JobDone(Done, Option<Position>),
     /// A reader has found a damaged value.
     DamageSeen,
+    /// What peers have sent for [`ApplyOutputs::fetch`]; `None` if none has answered.
+    Fetched(Option<Vec<(Rev, Bytes)>>),
     /// The keeper has abandoned a job.
     JobAbandoned(Abandoned),
     /// The keeper has completed a step of the scrub.
     Scrubbed(Scrubbed),
+    /// The keeper has completed a step of the scrub of the log.
+    LogScrubbed(tenet_wal::Scrubbed),
     /// The disk space; sent about every second.
     Space(SpaceReport),
     /// There is no other work: time for background work.
@@ -68,7 +75,10 @@ impl<W> Outputs<W> {
             .reads
             .drain(..)
             .map(|(index, who)| ApplyInput::Reads(index, who));
-        let stranded = self.stranded_before.take().map(ApplyInput::Stranded);
+        let stranded = self.stranded_before.take().map(match self.is_leader_gone {
+            true => ApplyInput::Orphaned,
+            false => ApplyInput::Stranded,
+        });
         stranded
             .into_iter()
             .chain(awaited)
@@ -98,9 +108,15 @@ pub struct ApplyOutputs<W> {
     pub removed: bool,
     /// The process must exit; the text says why.
     pub fatal: Option<StopReason>,
-    /// No further entries are applied; the text says why. The process keeps running, since this
-    /// member may have the last copy of its data, and a restart would stop at the same entry.
+    /// No further entries are applied until a peer has sent a value; the text says why. The process
+    /// keeps running, since this member may have the last copy of its data.
     pub stuck: Option<StopReason>,
+    /// Damaged values to ask the peers for. The result is due as [`ApplyInput::Fetched`].
+    pub fetch: Vec<Rev>,
+    /// The number of damaged values that were replaced by copies.
+    pub mended: u64,
+    /// The store should be rebuilt, if a peer can help; the text says why.
+    pub rebuild: Option<&'static str>,
     /// The consensus actor should get [`Input::Applied`] at once: it may be holding entries back
     /// until others are applied.
     pub urgent: bool,
@@ -123,6 +139,9 @@ impl<W> Default for ApplyOutputs<W> {
             removed: false,
             fatal: None,
             stuck: None,
+            fetch: Vec::new(),
+            mended: 0,
+            rebuild: None,
             urgent: false,
             work_left: false,
             rest: 1,

@@ -13,7 +13,7 @@ use tenet_base::Term;
 
 /// How long writes that were forwarded to a failed leader are still awaited once an entry of the next is applied.
 /// One that has only stepped down passes them on.
-const STRANDED_PROPOSAL_MS: u64 = 300;
+pub(crate) const STRANDED_PROPOSAL_MS: u64 = 300;
 
 /// A waiter and the admission of its proposal.
 #[derive(Debug)]
@@ -39,6 +39,7 @@ struct Stranded {
     ids: Vec<u64>,
     /// The term of its successor.
     term: Term,
+    wait_ms: u64,
     /// Known once an entry of that term is applied.
     deadline_ms: Option<u64>,
 }
@@ -77,19 +78,21 @@ impl<W> AwaitedProposals<W> {
         Some(pending)
     }
 
-    /// Notes that all proposals so far went to a leader that has failed before `term`.
-    pub(crate) fn strand(&mut self, term: Term) {
+    /// Notes that all proposals so far went to a leader that has failed before `term`. They are awaited for
+    /// `wait_ms` after the first entry of that term.
+    pub(crate) fn strand(&mut self, term: Term, wait_ms: u64) {
         self.stranded = Some(Stranded {
             ids: self.by_id.keys().copied().collect(),
             term,
+            wait_ms,
             deadline_ms: None,
         });
     }
 
     /// Takes the stranded waiters whose time is over. `applied` is the term of the last applied entry.
     pub(crate) fn expire_stranded(&mut self, applied: Term) -> Vec<Pending<W>> {
-        let deadline_ms = self.now_ms + STRANDED_PROPOSAL_MS;
         let is_over = |some: &mut Stranded| {
+            let deadline_ms = self.now_ms + some.wait_ms;
             some.term <= applied && *some.deadline_ms.get_or_insert(deadline_ms) <= self.now_ms
         };
         let ids = self
@@ -145,7 +148,7 @@ mod tests {
     fn stranded_waiters_end_soon_after_the_next_term_is_applied_and_later_ones_stay() {
         let mut awaited = AwaitedProposals::new(7_000);
         (1..=3).for_each(|id| awaited.add(proposal(id)));
-        awaited.strand(Term(3));
+        awaited.strand(Term(3), STRANDED_PROPOSAL_MS);
         awaited.add(proposal(4));
         assert!(awaited.take(1).is_some());
         let end_ms = 2_000 + STRANDED_PROPOSAL_MS;

@@ -18,7 +18,7 @@ use crate::compactor::Retention;
 use crate::consensus::{Consensus, ConsensusOptions, LagLimits, limited_config};
 use crate::directory::{Layout, create_member_dir, create_store_dir, is_initialized, open_log_of};
 use crate::etcd_database::{has_database, is_etcds, leave_note, set_database_aside};
-use crate::force_new_cluster::{force_once, remember_flag};
+use crate::force_new_cluster::{changes_in, force_once, members_after, remember_flag};
 use crate::founding::{FOUNDING_TERM, Founder, founding_entries, founding_identity};
 use crate::frontend::{Frontend, Limits};
 use crate::identity::{Identity, RequestIds};
@@ -27,6 +27,8 @@ use crate::lease::{LeaseOptions, Lessor};
 use crate::log_writer::LogWriter;
 use crate::own_proposals::OwnProposals;
 use crate::progress::Progress;
+use crate::repair::files::{check_marks, remove_marks};
+use crate::repair::{Data, Promise};
 use crate::snapshot::Receiver;
 use crate::space::first_segment;
 use crate::store_jobs::JobRunner;
@@ -62,6 +64,10 @@ pub struct Options {
     /// Remove all other members, which are lost for good (`--force-new-cluster`); ignored by a new
     /// member, and if it was set at the last start too.
     pub force_new_cluster: bool,
+    /// Whether the member gets damaged data from its peers (`--repair`).
+    pub repairs: bool,
+    /// Time from the end of one scrub of all files to the start of the next.
+    pub scrub_pause_ms: u64,
     /// Ticks without a message from a leader before an election.
     pub election_ticks: u32,
     /// Length of a tick.
@@ -126,6 +132,10 @@ pub struct Booted<W> {
     pub identity: Identity,
     /// Whether it must not vote before the others confirm that it is new: see [`crate::newcomer`].
     pub is_newcomer: bool,
+    /// How far its log goes.
+    pub promise: Promise,
+    /// The members, if all changes in its log are accepted.
+    pub members: Vec<Member>,
     /// The members that `prepare` removes for `--force-new-cluster`. The caller must ask them
     /// first: see [`crate::force_new_cluster::objection`].
     pub forced_out: Vec<Member>,
@@ -151,19 +161,34 @@ pub struct Booted<W> {
     pub report: Vec<String>,
 }
 
+impl<W> Booted<W> {
+    /// What the member has on its disk.
+    #[must_use]
+    pub fn data(&self) -> Data {
+        Data::Sound {
+            identity: self.identity,
+            promise: self.promise,
+            is_new: self.is_newcomer,
+        }
+    }
+}
+
 /// Creates the member of a data directory, or a new one if it is empty.
 ///
 /// # Errors
 /// See [`BootError`]. This function changes nothing on the disk.
 pub fn boot<W: Waiter>(view: &dyn DiskView, options: &Options) -> Result<Booted<W>, BootError> {
     let layout = Layout::new();
-    let mut booted = if !is_initialized(view)? {
-        create(view, &layout, options)?
-    } else if is_etcds(view, &layout, options.wal)? {
-        return Err(BootError::StillEtcds);
-    } else {
+    let mut booted = if is_initialized(view)? {
+        check_marks(view, options)?;
+        if is_etcds(view, &layout, options.wal)? {
+            return Err(BootError::StillEtcds);
+        }
         restart(view, &layout, options)?
+    } else {
+        create(view, &layout, options)?
     };
+    booted.prepare.extend(remove_marks(view)?);
     let remembered = remember_flag(view, &layout, options.force_new_cluster)?;
     booted.prepare.extend(remembered);
     Ok(booted)
@@ -303,6 +328,10 @@ fn assemble<W: Waiter>(
     // A member that has voted or acknowledged entries has seen a later term. A commit index of 1
     // means a single founding member, which has no others to ask.
     let is_newcomer = hard_state.term <= FOUNDING_TERM.get() && hard_state.commit != 1;
+    let members = members_after(
+        &state.views().load().cluster.members,
+        &changes_in(&log.entries),
+    );
     let conf_state = state.conf_state().clone();
     let base = (applied, term);
     let mut memory = MemoryLog::with_state(hard_state, conf_state.clone(), base, log.entries);
@@ -363,6 +392,11 @@ fn assemble<W: Waiter>(
         prepare: Vec::new(),
         identity,
         is_newcomer,
+        promise: Promise {
+            term: hard_state.term.into(),
+            index: last,
+        },
+        members,
         forced_out: Vec::new(),
         consensus: if is_newcomer {
             consensus.holding_back()
@@ -417,6 +451,8 @@ fn applier_options(options: &Options, member: MemberId, ids: &Arc<RequestIds>) -
             .filter(|count| *count < SNAPSHOT_COUNT)
             .unwrap_or(u64::MAX),
         request_ms: request_ticks(options) * options.tick_ms,
+        repairs: options.repairs,
+        scrub_pause_ms: options.scrub_pause_ms,
     }
 }
 
@@ -427,6 +463,7 @@ fn consensus_options(options: &Options, read_id_seed: u64) -> ConsensusOptions {
         catchup_entries: options.snapshot_catchup_entries,
         read_id_seed,
         eager: options.initial_tick_advance,
+        pre_vote: options.pre_vote,
         lag: options.lag,
     }
 }

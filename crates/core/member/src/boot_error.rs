@@ -56,6 +56,15 @@ pub enum BootError {
         applied: Index,
         in_log: Index,
     },
+    #[error("the store must be replaced: {reason}")]
+    StoreMarked { reason: String },
+    #[error("the data of this member must not be used: {reason}")]
+    Marked { reason: String },
+    #[error(
+        "the recovery of the cluster has failed: {0}. Nothing was changed. Remove member/recovery in \
+         the data directory, and run \"tenet recover\" without this member"
+    )]
+    Recovery(String),
     #[error("this data directory is still etcd's: it must be taken over first")]
     StillEtcds,
     #[error(
@@ -106,4 +115,22 @@ pub enum BootError {
     NothingToKeep,
     #[error("invalid settings of the Raft core: {0}")]
     Config(String),
+}
+
+impl BootError {
+    /// What is wrong, without the remedy for a member that cannot repair itself.
+    #[must_use]
+    pub fn cause(&self) -> String {
+        match self {
+            BootError::Wal(error) => error.cause(),
+            BootError::Store(error) => error.to_string(),
+            BootError::Recover(error) => error.to_string(),
+            BootError::NoStore { store } | BootError::StoreEmptied { store, .. } => {
+                format!("{store} is missing or empty")
+            }
+            BootError::NoLog { .. } => "its log is missing".to_owned(),
+            BootError::StoreMarked { reason } | BootError::Marked { reason } => reason.clone(),
+            other => other.to_string(),
+        }
+    }
 }

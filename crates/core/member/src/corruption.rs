@@ -4,8 +4,8 @@
 //! itself with its peers at its start, and does not start if it differs ([`differs`]). The leader
 //! compares the whole key space from time to time, if it is configured to ([`compare_all`]). And it
 //! compares the hashes of compactions, which every member takes anyway, at the same revisions
-//! ([`CompactionCheck`]). A difference raises the alarm CORRUPT, which stops the cluster's writes, so
-//! there must be no false one.
+//! ([`CompactionCheck`]). A member that differs from the majority rebuilds its store. Any other
+//! difference raises the alarm CORRUPT, which stops the cluster's writes, so there must be no false one.
 //!
 //! Only hashes that begin at the same compaction can be compared. A member that does not answer does
 //! not differ. Nor does one that has yet to apply a compaction ([`is_behind`]). It may do so between two
@@ -85,6 +85,24 @@ pub fn compare_all(
         };
         Some((*id, why))
     })
+}
+
+/// The members whose hashes of the whole key space differ from the majority's; 0 if no hash has a
+/// majority. Empty if none differs.
+#[must_use]
+pub fn outvoted(leader: MemberId, own: &OwnHash, peers: &PeerHashes) -> Vec<MemberId> {
+    let alike = |hash: HashKv| match hash.hash == own.compacting {
+        true => HashKv {
+            hash: own.asked.hash,
+            ..hash
+        },
+        false => hash,
+    };
+    let peers: Vec<_> = peers
+        .iter()
+        .map(|(id, hash)| (*id, hash.map(alike)))
+        .collect();
+    compare_compactions((leader, &own.asked), &peers).unwrap_or_default()
 }
 
 /// Whether a member with this hash of its newest revision has not applied the compaction at `revision`. Its hash

@@ -90,8 +90,12 @@ pub fn has_database(view: &dyn DiskView, layout: &Layout) -> Result<bool, DiskEr
         return Ok(false);
     }
     let found = view.read_at(&layout.note, 0, NOTE_HEAD.len())?;
-    // A partially written note is ours, too.
-    let ours = NOTE_HEAD.as_bytes().starts_with(&found) || found.iter().all(|byte| *byte == 0);
+    // A note that is partially written or has a few damaged bytes is ours, too.
+    let wrong = found
+        .iter()
+        .zip(NOTE_HEAD.bytes())
+        .filter(|(a, b)| **a != *b);
+    let ours = 4 * wrong.count() <= found.len() || found.iter().all(|byte| *byte == 0);
     Ok(!ours)
 }
 

@@ -112,9 +112,7 @@ pub(crate) fn force_once(
     }
     let own = opened.metadata.member;
     let view = state.views().load();
-    let changes = opened.entries.iter().filter(|entry| is_change(entry));
-    let changes = changes.filter_map(|entry| ConfChange::decode(&*entry.data).ok());
-    let changes: Vec<ConfChange> = changes.collect();
+    let changes = changes_in(&opened.entries);
     // A change may be rejected when it is applied, so each member that was ever named is removed.
     let mut named: BTreeSet<MemberId> = view.cluster.members.iter().map(|m| m.id).collect();
     named.extend(changes.iter().map(|change| MemberId(change.node_id)));
@@ -127,8 +125,16 @@ pub(crate) fn force_once(
     Ok(others)
 }
 
+/// The changes of members among `entries`.
+pub(crate) fn changes_in(entries: &[Entry]) -> Vec<ConfChange> {
+    let changes = entries.iter().filter(|entry| is_change(entry));
+    changes
+        .flat_map(|entry| ConfChange::decode(&*entry.data))
+        .collect()
+}
+
 /// The members if all `changes` are accepted.
-fn members_after(members: &[Member], changes: &[ConfChange]) -> Vec<Member> {
+pub(crate) fn members_after(members: &[Member], changes: &[ConfChange]) -> Vec<Member> {
     let mut members: BTreeMap<_, _> = members.iter().map(|one| (one.id, one.clone())).collect();
     for change in changes {
         let id = MemberId(change.node_id);

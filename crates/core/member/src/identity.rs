@@ -6,7 +6,7 @@ use tenet_proto::etcdserverpb::RequestHeader;
 use tenet_state::ROOT;
 
 /// The ids in every response header.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Identity {
     /// The cluster.
     pub cluster: ClusterId,

@@ -212,6 +212,10 @@ impl Keeper {
                 self.rests_until_us = now_us + self.budget.spend(now_us, found.bytes, 0);
                 ApplyInput::Scrubbed(found)
             }
+            JobResult::LogScrubbed(found) => {
+                self.rests_until_us = now_us + self.budget.spend(now_us, found.bytes, 0);
+                ApplyInput::LogScrubbed(found)
+            }
         };
         out.consensus
             .push(Input::Job(JobNews::Ended { has_flushed }));

@@ -53,6 +53,7 @@ mod progress;
 mod proposal;
 mod reads;
 mod reconfigure;
+pub mod repair;
 mod slab;
 mod snapshot;
 mod space;

@@ -55,6 +55,8 @@ pub struct LogOutputs {
     pub done: usize,
     /// There is no space for the next segment.
     pub no_space: bool,
+    /// The last damaged segment was removed.
+    pub is_mended: bool,
     /// The disk failed: the process must exit without acknowledging anything else.
     pub fatal: Option<DiskError>,
 }
@@ -112,6 +114,7 @@ pub struct LogWriter {
 impl LogWriter {
     /// Creates the actor for an open WAL, of which at least `keep_segments` segments are kept.
     pub fn new(wal: WalWriter, progress: Arc<Progress>, keep_segments: usize) -> Self {
+        progress.set_log(wal.first_seq(), wal.extent());
         LogWriter {
             wal,
             progress,
@@ -207,6 +210,9 @@ impl LogWriter {
                 if let Some(last) = last_index {
                     self.progress.set_durable(last);
                 }
+                out.is_mended |= self
+                    .progress
+                    .set_log(self.wal.first_seq(), self.wal.extent());
                 out.done += appends;
             }
             (Ok(()), Work::Preparation(preparation, _)) => {
@@ -252,9 +258,10 @@ impl LogWriter {
     }
 
     /// Whether to end the last segment early so that it can be removed: the store covers it, and
-    /// disk space is low.
+    /// disk space is low or it is damaged.
     fn ends_segment_early(&self) -> bool {
-        self.low && self.truncation.is_some() && self.wal.can_begin_next()
+        let is_damaged = || self.progress.damaged_segment() == Some(self.wal.extent().seq);
+        self.truncation.is_some() && (self.low || is_damaged()) && self.wal.can_begin_next()
     }
 
     fn write(&mut self, disk: &mut dyn Disk) {
@@ -284,7 +291,7 @@ impl LogWriter {
         if let Some((position, release_through)) = self.truncation.take() {
             self.wal.save_position(&position, &mut ops);
             self.truncated = position.index;
-            let (release_through, keep) = if self.low {
+            let (release_through, keep) = if self.low || self.progress.damaged_segment().is_some() {
                 (position.index, 1)
             } else {
                 (release_through, self.keep_segments)

@@ -38,6 +38,8 @@ pub enum Input<W> {
     },
     /// Asks the leader how far the log of each member matches its own.
     Matched(W),
+    /// Asks how far the log goes, and what this member knows of the others' logs.
+    Standing(W),
     /// Asks for a ReadIndex round. The waiter is completed when the read may run.
     Read(W),
     /// The same for renewals, which need only the grants and revokes of their leases to be applied.
@@ -68,6 +70,8 @@ pub enum Input<W> {
     },
     /// A message to this member could not be delivered.
     Unreachable(MemberId),
+    /// The process of this member is gone: it has closed its connections, and refuses new ones.
+    Gone(MemberId),
     /// The result of sending a snapshot.
     SnapshotSent {
         /// The receiver.
@@ -87,6 +91,8 @@ pub enum Input<W> {
     ConfChanged(ConfChangeV2),
     /// The applier cannot apply the next entry: another member should lead.
     Stuck,
+    /// The applier goes on after that.
+    Unstuck,
     /// The progress of the keeper, for back-pressure.
     Job(JobNews),
     /// The member stops: fail all waiters.
@@ -163,6 +169,11 @@ pub struct Outputs<W> {
     pub appends: Vec<LogAppend>,
     /// For the applier: the leader of this term replaces one that has failed.
     pub stranded_before: Option<Term>,
+    /// Whether the process of that one is gone.
+    pub is_leader_gone: bool,
+    /// The leader has shown that this member has lost entries which it had acknowledged; the text says
+    /// how. The member takes no more part, and has to rejoin.
+    pub forgot: Option<String>,
     /// For the applier, to be delivered before `messages` are sent.
     pub awaited: Vec<Awaited<W>>,
     /// For the applier, in order.
@@ -195,6 +206,8 @@ impl<W> Default for Outputs<W> {
         Outputs {
             appends: Vec::new(),
             stranded_before: None,
+            is_leader_gone: false,
+            forgot: None,
             awaited: Vec::new(),
             committed: Vec::new(),
             conf_states: Vec::new(),
@@ -231,6 +244,8 @@ pub enum Notice {
     FollowsLeader(MemberId, Term),
     /// No leader is known in a term.
     LostLeader(Term),
+    /// The process of the leader is gone, so an election begins at once.
+    LeaderGone(MemberId),
     /// A message was rejected; the text says why.
     RefusedMessage(String),
     /// A WAL write has taken longer than an election timeout. A leader tries to transfer leadership,

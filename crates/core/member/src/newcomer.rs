@@ -35,10 +35,9 @@ pub enum Bootstrapped {
 /// empty list comes from a member that knows no more than this one.
 #[must_use]
 pub fn was_bootstrapped(own: MemberId, told: &BTreeMap<MemberId, Vec<Member>>) -> Bootstrapped {
-    let has_published = |member: &Member| !member.client_urls.is_empty();
     let told = || told.iter().filter(|(_, list)| !list.is_empty());
     let all = || told().flat_map(|(_, list)| list);
-    if all().any(|member| member.id == own && has_published(member)) {
+    if all().any(|member| member.id == own && member.has_published()) {
         return Bootstrapped::Yes;
     }
     let votes = |member: &&Member| !member.is_learner;
@@ -50,7 +49,7 @@ pub fn was_bootstrapped(own: MemberId, told: &BTreeMap<MemberId, Vec<Member>>) -
         return Bootstrapped::Unknown;
     };
     let quorum = voters / 2 + 1;
-    let needed = if all().any(has_published) {
+    let needed = if all().any(Member::has_published) {
         voters - quorum + 1
     } else {
         quorum - 1

@@ -4,10 +4,12 @@
 //! Each is written by one actor and read by any thread. They are used for admission, response
 //! headers, status, metrics and assertions; the Raft core never reads them back.
 
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use tenet_base::{Index, MemberId, Term, limits};
 use tenet_proto::ApiError;
+use tenet_wal::Extent;
 
 /// The state of a running member that every thread can read. Shared by `Arc`.
 #[derive(Debug, Default)]
@@ -32,6 +34,15 @@ pub struct Progress {
     installing: AtomicBool,
     /// The size of the store still counts revisions that were compacted.
     compacting: AtomicBool,
+    /// Values that cannot be read, and those that peers have sent since the start.
+    lost_values: AtomicU64,
+    fetched_values: AtomicU64,
+    /// The durable end of the WAL.
+    log_end: Mutex<Extent>,
+    /// One more than the number of the newest damaged segment of the WAL; zero if there is none.
+    damaged_segment: AtomicU64,
+    /// How often the WAL was rid of damage since the start.
+    mended_logs: AtomicU64,
     store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
@@ -105,6 +116,55 @@ impl Progress {
     /// Whether the file system has so little space left that writes are rejected.
     pub fn is_space_low(&self) -> bool {
         self.space_low.load(Ordering::Acquire)
+    }
+
+    /// The number of values that are known to be unreadable and have no copy.
+    pub fn lost_values(&self) -> u64 {
+        self.lost_values.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_lost_values(&self, count: u64) {
+        self.lost_values.store(count, Ordering::Relaxed);
+    }
+
+    /// The number of damaged values that peers have replaced since the start.
+    pub fn fetched_values(&self) -> u64 {
+        self.fetched_values.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn add_fetched_values(&self, count: u64) {
+        self.fetched_values.fetch_add(count, Ordering::Relaxed);
+    }
+
+    pub(crate) fn log_end(&self) -> Extent {
+        *self.log_end.lock()
+    }
+
+    /// The number of the newest segment of the WAL that is known to be damaged.
+    pub fn damaged_segment(&self) -> Option<u64> {
+        self.damaged_segment.load(Ordering::Relaxed).checked_sub(1)
+    }
+
+    pub(crate) fn set_damaged_segment(&self, seq: u64) {
+        self.damaged_segment.fetch_max(seq + 1, Ordering::Relaxed);
+    }
+
+    /// How often the last damaged segment of the WAL was removed since the start.
+    pub fn mended_logs(&self) -> u64 {
+        self.mended_logs.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the WAL is durable from segment `first_seq` up to `end`. Returns whether it has just
+    /// lost its last damaged segment.
+    pub(crate) fn set_log(&self, first_seq: u64, end: Extent) -> bool {
+        *self.log_end.lock() = end;
+        let clear = |damaged| (1..=first_seq).contains(&damaged).then_some(0);
+        let cleared =
+            (self.damaged_segment).try_update(Ordering::Relaxed, Ordering::Relaxed, clear);
+        if cleared.is_ok() {
+            self.mended_logs.fetch_add(1, Ordering::Relaxed);
+        }
+        cleared.is_ok()
     }
 
     /// About the size of a snapshot.

@@ -1,7 +1,7 @@
 //! Runs jobs on the files of the store, step by step: flushes, rewrites and the scrub.
 //!
 //! A flush makes the state durable up to a cut, a rewrite frees the space of dropped records, and
-//! the scrub reads files back to check them. The ballast file is maintained here too, since its
+//! the scrub reads the store and the log back to check them. The ballast file is maintained here too, since its
 //! operations share the queue of the disk.
 //!
 //! There is one job at a time. It works on an immutable view, so the applier continues meanwhile.
@@ -14,6 +14,7 @@ use crate::progress::Progress;
 use crate::space::{Ballast, Space, SpaceReport};
 use std::sync::Arc;
 use tenet_base::disk::{Completion, DiskError, DiskOp, FilePath, Storage, Token};
+use tenet_base::sizes::STORE_SCRUB_STEP_BYTES;
 use tenet_state::State;
 use tenet_store::{Done, Job, ReadError, ScrubStep, Scrubbed};
 use tenet_wal::Position;
@@ -32,6 +33,7 @@ pub struct StoreJob {
 enum Files {
     Written(Box<Job>),
     Checked(ScrubStep),
+    LogChecked(tenet_wal::Scrub),
 }
 
 impl StoreJob {
@@ -82,6 +84,15 @@ impl StoreJob {
         })
     }
 
+    /// The next step of the scrub of the log.
+    pub(crate) fn scrub_log(scrub: tenet_wal::Scrub) -> StoreJob {
+        StoreJob {
+            position: None,
+            received: false,
+            work: Files::LogChecked(scrub),
+        }
+    }
+
     pub(crate) fn is_flush(&self) -> bool {
         self.position.is_some()
     }
@@ -103,6 +114,8 @@ pub enum JobResult {
     Abandoned(Abandoned),
     /// A step of the scrub is done.
     Scrubbed(Scrubbed),
+    /// A step of the scrub of the log is done.
+    LogScrubbed(tenet_wal::Scrubbed),
 }
 
 /// Why a job was abandoned.
@@ -223,6 +236,14 @@ impl JobRunner {
                 disk,
             ),
             Files::Checked(step) => Ok(Some(JobResult::Scrubbed(step.run(disk)))),
+            Files::LogChecked(scrub) => {
+                let (end, step_bytes) = (self.progress.log_end(), STORE_SCRUB_STEP_BYTES as u64);
+                let found = scrub.step(disk, &self.log_dir, end, step_bytes);
+                if let Some((seq, _)) = found.damage {
+                    self.progress.set_damaged_segment(seq);
+                }
+                Ok(Some(JobResult::LogScrubbed(found)))
+            }
         }
     }
 

@@ -32,6 +32,8 @@ pub enum Outcome {
     Members(Vec<Member>),
     /// How far the logs of all members match this leader's, its own among them.
     Matched(Vec<(MemberId, Index)>),
+    /// What the consensus actor knows about logs.
+    Standing(Box<crate::repair::LogStanding>),
     /// No background work is left.
     Settled,
     /// A hash of the state, to be computed on a blocking thread.

@@ -206,6 +206,16 @@ impl Mvcc {
         self.read_error.get()
     }
 
+    /// See [`Store::losses`].
+    pub fn losses(&mut self) -> tenet_store::Losses {
+        self.store.losses()
+    }
+
+    /// Lets the writer go on after a [`Mvcc::read_failure`] that came before its first write.
+    pub fn forget_read_failure(&mut self) {
+        self.read_error.take();
+    }
+
     /// The error of a failed read, since the last call, that only a response needs. The writes are
     /// correct.
     pub fn take_response_error(&mut self) -> Option<ReadError> {

@@ -202,4 +202,11 @@ impl View {
     pub fn size(&self) -> Size {
         self.size
     }
+
+    /// The stored bytes of a revision, for a peer whose own are damaged. `None` if there are none, or
+    /// they cannot be read.
+    #[must_use]
+    pub fn record(&self, rev: Rev) -> Option<bytes::Bytes> {
+        self.store.get(rev).ok()?
+    }
 }

@@ -129,6 +129,7 @@ catalogue! {
     LeaderTransferTimeout, Unknown, "etcdserver: request timed out, leader transfer took too long";
     UnknownMethod, Unknown, "etcdserver: unknown method";
     AuthEnabled, Unavailable, "etcdserver: authentication was enabled; open the watch as a user";
+    DamagedValue, Unavailable, "etcdserver: a value is damaged on this member and is being fetched from a peer; try again";
     NoPasswordUser, Unknown, "auth: authentication failed, password was given for no password user";
 }
 

@@ -28,6 +28,10 @@ pub use versions::Versions;
 /// follows.
 pub const HELD_BACK: &str = "this member has not joined its cluster yet";
 
+/// The beginning of what a process tells its peers while it has no data to run a member on; what it
+/// does or waits for follows.
+pub const OUT_OF_SERVICE: &str = "out of service: ";
+
 /// Generated: stored key-values and events.
 #[allow(missing_docs, clippy::all)]
 pub mod mvccpb {

@@ -21,7 +21,7 @@ use tenet_base::incidents::{Incident, planted};
 use tenet_base::sizes::WAL_RECORD_BYTES_MAX;
 use tenet_base::{Index, crc};
 use tenet_mvcc::{Mvcc, View};
-use tenet_store::{Done, Job, Opened, ReadError, ScrubStep, Scrubbed};
+use tenet_store::{Done, Job, Losses, Opened, ReadError, ScrubStep, Scrubbed};
 
 const MAGIC: &[u8; 8] = b"TENETST1";
 const END: u8 = 0;
@@ -141,6 +141,17 @@ impl State {
     /// readable.
     pub fn scrubbed(&mut self, found: &Scrubbed) -> bool {
         self.mvcc.scrubbed(found)
+    }
+
+    /// The values that cannot be read and are still needed.
+    pub fn losses(&mut self) -> Losses {
+        self.mvcc.losses()
+    }
+
+    /// Allows another attempt at an entry that has ended in [`Fatal::Unreadable`](crate::Fatal). Such an
+    /// entry has changed nothing: it reads what it depends on before its first write.
+    pub fn forget_unreadable(&mut self) {
+        self.mvcc.forget_read_failure();
     }
 
     /// Frees the memory that writes have not needed for a while.

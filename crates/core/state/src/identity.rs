@@ -28,6 +28,41 @@ pub fn cluster_id(members: &[MemberId]) -> ClusterId {
     ClusterId(first_eight_bytes(hash))
 }
 
+/// How a member that the cluster has admitted by itself goes on. Its id tells, so that every leader
+/// knows it without a field in the log that etcd lacks: the low half of the id is a hash of the high
+/// half. One in two billion other ids has that form by chance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Arrival {
+    /// It is promoted when it has caught up.
+    Voter,
+    /// It stays a learner, as the member that it replaces.
+    Learner,
+}
+
+impl Arrival {
+    /// The kind of an id that [`Arrival::id`] has made.
+    #[must_use]
+    pub fn of(id: MemberId) -> Option<Arrival> {
+        let kinds = [Arrival::Voter, Arrival::Learner];
+        kinds.into_iter().find(|kind| kind.sealed(id.get()) == id)
+    }
+
+    /// An id of this kind for these peer URLs; another one for each `number`.
+    #[must_use]
+    pub fn id(self, peer_urls: &[String], number: u64) -> MemberId {
+        self.sealed(hashed(peer_urls, &format!("arrival {number}")))
+    }
+
+    fn sealed(self, id: u64) -> MemberId {
+        let high = id >> 32;
+        let label = match self {
+            Arrival::Voter => "voter",
+            Arrival::Learner => "learner",
+        };
+        MemberId(high << 32 | hashed(&[high.to_string()], label) >> 32)
+    }
+}
+
 fn hashed<S: AsRef<str>>(peer_urls: &[S], suffix: &str) -> u64 {
     let mut sorted: Vec<&str> = peer_urls.iter().map(AsRef::as_ref).collect();
     sorted.sort_unstable();

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenet_base::cores::OneCore;
 use tenet_base::disk::{DiskError, Scratch};
-use tenet_base::{Index, LeaseId, Revision, Term};
+use tenet_base::{Index, LeaseId, MemberId, Revision, Term};
 use tenet_mvcc::ImportError as KeyError;
 use tenet_proto::raftpb::ConfState;
 use tenet_store::Store;
@@ -203,6 +203,11 @@ impl Import {
         let revision = self.keys.bump(by)?;
         self.scheduled = Some(revision);
         Ok(revision)
+    }
+
+    /// Counts an id as that of a removed member.
+    pub fn bar(&mut self, id: MemberId) {
+        self.tables.members.restore_removed(id);
     }
 
     /// Completes the import as the start of a new cluster.

@@ -45,7 +45,7 @@ pub use counts::Counts;
 pub use durable::{HashJob, RecoverError};
 pub use export::{Export, ExportJob, TableBucket};
 pub use failure::ReadFailure;
-pub use identity::{added_member_id, bootstrap_member_id, cluster_id};
+pub use identity::{Arrival, added_member_id, bootstrap_member_id, cluster_id};
 pub use import::{Import, ImportError, InitialCluster};
 pub use lease::{Lease, LeaseKeys};
 pub use members::{Member, promotion_json};

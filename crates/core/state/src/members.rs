@@ -3,6 +3,7 @@
 //! Every member validates a committed change by the same rules against the same table, so all come
 //! to the same result. The ids of removed members are kept for ever and cannot be used again.
 
+use crate::Arrival;
 use crate::applied::Fatal;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +14,7 @@ use tenet_proto::membershippb::Attributes;
 use tenet_proto::raftpb::{ConfChange, ConfChangeType};
 
 /// One member.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Its id.
     pub id: MemberId,
@@ -28,6 +29,12 @@ pub struct Member {
 }
 
 impl Member {
+    /// Whether it has told the cluster its client URLs, which it does when it first serves.
+    #[must_use]
+    pub fn has_published(&self) -> bool {
+        !self.client_urls.is_empty()
+    }
+
     /// Whether it has ever been started.
     #[must_use]
     pub fn is_started(&self) -> bool {
@@ -218,7 +225,9 @@ impl Members {
         }
         self.urls_are_free(id, context)?;
         let learners = self.current.values().filter(|m| m.is_learner).count();
-        if learner && context.is_learner && learners + 1 > learners_max {
+        // A read replica must not keep a damaged member from returning.
+        let is_limited = learner && context.is_learner && Arrival::of(id).is_none();
+        if is_limited && learners + 1 > learners_max {
             return Err(ApiError::TooManyLearners);
         }
         Ok(MemberChange::Add(Member {

@@ -24,6 +24,16 @@ pub enum ReadError {
 }
 
 impl ReadError {
+    /// Whether data is lost, as opposed to a lack of rights or resources.
+    #[must_use]
+    pub fn is_data_lost(&self) -> bool {
+        match self {
+            ReadError::Disk(error) => error.is_data_lost,
+            ReadError::Damaged { .. } => true,
+            ReadError::Cold => false,
+        }
+    }
+
     pub(crate) fn damaged(path: &FilePath, offset: u64, reason: impl Into<String>) -> ReadError {
         ReadError::Damaged {
             path: path.clone(),

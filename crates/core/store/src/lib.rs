@@ -17,6 +17,7 @@
 mod buckets;
 mod buffers;
 pub mod chunk;
+mod damaged;
 mod directory;
 mod error;
 mod file;
@@ -49,7 +50,7 @@ pub use record_set::RecordSet;
 pub use rev::Rev;
 pub use scrub::{Damage, ScrubStep, Scrubbed};
 pub use segment::{Place, Record, RecordInfo};
-pub use segments::{Store, Unindexed};
+pub use segments::{Losses, Store, Unindexed};
 pub use tenet_base::varint;
 pub use view::{CachedView, ReadAhead, Scan, View};
 

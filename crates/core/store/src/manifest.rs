@@ -227,6 +227,10 @@ impl Manifest {
             .read_at(&path, 0, len as usize)
             .map_err(ReadError::from)?;
         if bytes.len() >= 8 && bytes[..7] == MAGIC[..7] && bytes[7] != MAGIC[7] {
+            // The checksum covers the version, so it tells a flipped bit from another release.
+            if decode(&[&MAGIC, &bytes[8..]].concat()).is_some() {
+                return Err(ReadError::damaged(&path, 7, "its version is wrong").into());
+            }
             let (version, known) = (bytes[7], MAGIC[7]);
             return Err(if version > known {
                 OpenError::Newer {

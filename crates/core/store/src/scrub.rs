@@ -6,7 +6,7 @@
 //! number of bytes, bypassing the page cache where possible. The rest of a file that a job replaces
 //! during the pass is skipped.
 //!
-//! A damaged record cannot be repaired here; it is marked and no longer returned. A damaged
+//! A damaged record is marked, and not returned until a peer has sent a copy. A damaged
 //! directory, index, table or manifest is also in memory, and the next job writes it again.
 //!
 //! A step does not change files, and no job may run meanwhile.
@@ -15,10 +15,9 @@ use crate::file::{self, FileId, FileKind, SegmentMeta};
 use crate::manifest::{Manifest, NO_FILE, SideFile};
 use crate::segment::Segment;
 use crate::{ReadError, Rev};
-use bytes::Bytes;
 use std::sync::Arc;
 use tenet_base::crc;
-use tenet_base::disk::{DiskError, DiskView, FilePath, FileReader};
+use tenet_base::disk::{DiskError, DiskView, FilePath, Medium};
 use tenet_base::sizes::STORE_SCRUB_STEP_BYTES;
 
 /// The progress of a pass.
@@ -288,25 +287,4 @@ fn check_side(view: &dyn DiskView, path: &FilePath, file: SideFile, mut within: 
         repairable(ReadError::damaged(path, 0, reason), Part::Side)
     });
     (len as u64, damage, None)
-}
-
-/// A view that reads from the disk itself, not from the page cache.
-struct Medium<'a>(&'a dyn DiskView);
-
-impl DiskView for Medium<'_> {
-    fn list(&self, dir: &FilePath) -> Result<Option<Vec<String>>, DiskError> {
-        self.0.list(dir)
-    }
-
-    fn len(&self, path: &FilePath) -> Result<Option<u64>, DiskError> {
-        self.0.len(path)
-    }
-
-    fn read_at(&self, path: &FilePath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.0.read_medium(path, offset, len)
-    }
-
-    fn open(&self, path: &FilePath) -> Result<Arc<dyn FileReader>, DiskError> {
-        self.0.open(path)
-    }
 }

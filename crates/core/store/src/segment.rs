@@ -1,20 +1,16 @@
 //! A run of records, immutable once built: its directory, and its data in memory or in a file.
 
+use crate::damaged::DamagedRecords;
 use crate::directory::{Directory, DirectoryBuilder, SLOT_BYTES};
 use crate::file;
 use crate::hot::HotRecords;
 use crate::{ReadError, ReadMode, Rev};
 use bytes::{Bytes, BytesMut};
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tenet_base::cache_lines::prefetch;
 use tenet_base::crc;
 use tenet_base::disk::{DiskError, FilePath, FileReader, Scratch};
-
-/// Damaged records of one file that are listed; beyond that the whole file counts as damaged.
-const STORE_DAMAGES_PER_FILE_MAX: usize = 1_000;
 
 /// The usual size of a page in the page cache.
 pub(crate) const PAGE_BYTES: u64 = 4 * 1024;
@@ -102,36 +98,6 @@ pub(crate) struct Stored {
     damaged: DamagedRecords,
 }
 
-/// The damaged records of a file. No view returns them any more.
-#[derive(Debug, Default)]
-struct DamagedRecords {
-    /// Whether there are any; checked at every read.
-    any: AtomicBool,
-    records: Mutex<BTreeSet<usize>>,
-}
-
-impl DamagedRecords {
-    fn records(&self) -> MutexGuard<'_, BTreeSet<usize>> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn contains(&self, at: usize) -> bool {
-        if !self.any.load(Ordering::Acquire) {
-            return false;
-        }
-        let records = self.records();
-        // A file with this much damage is not trusted at all.
-        records.len() >= STORE_DAMAGES_PER_FILE_MAX || records.contains(&at)
-    }
-
-    fn extend(&self, range: Range<usize>) {
-        let mut records = self.records();
-        let room = STORE_DAMAGES_PER_FILE_MAX.saturating_sub(records.len());
-        records.extend(range.take(room));
-        self.any.store(!records.is_empty(), Ordering::Release);
-    }
-}
-
 #[derive(Debug)]
 enum Data {
     Memory(Bytes),
@@ -198,17 +164,23 @@ impl Segment {
     /// Marks records as damaged and returns their revisions.
     pub(crate) fn mark_damaged(&self, range: Range<usize>) -> Vec<Rev> {
         if let Data::File(stored) = &self.data {
-            stored.damaged.extend(range.clone());
+            stored.damaged.mark(range.clone());
         }
         range.map(|at| self.directory.rev(at)).collect()
     }
 
+    /// What is known about damage in its file. `None` if there is none.
+    #[inline]
+    pub(crate) fn damage(&self) -> Option<&DamagedRecords> {
+        match &self.data {
+            Data::File(stored) if stored.damaged.is_any() => Some(&stored.damaged),
+            _ => None,
+        }
+    }
+
     /// Whether any of its records is marked as damaged.
     pub(crate) fn has_damaged(&self) -> bool {
-        match &self.data {
-            Data::Memory(_) => false,
-            Data::File(stored) => stored.damaged.any.load(Ordering::Acquire),
-        }
+        self.damage().is_some_and(DamagedRecords::has_certain)
     }
 
     pub(crate) fn is_in_memory(&self) -> bool {
@@ -267,7 +239,11 @@ impl Segment {
     }
 
     fn read_checked(&self, stored: &Stored, at: usize, mode: ReadMode) -> Result<Bytes, ReadError> {
-        let bytes = stored.read(&self.directory.span(at), mode)?;
+        if let Some(fetched) = stored.damaged.fetched(at) {
+            return Ok(fetched);
+        }
+        let read = stored.read(&self.directory.span(at), mode);
+        let bytes = read.inspect_err(|error| stored.damaged.suspect(at..at + 1, error))?;
         self.check(at, &bytes)?;
         Ok(bytes)
     }
@@ -314,7 +290,11 @@ impl Segment {
         let span = start..self.directory.span(range.end - 1).end;
         let mut bytes = match &self.data {
             Data::Memory(bytes) => bytes.slice(span.clone()),
-            Data::File(stored) => read(stored, &span)?,
+            Data::File(stored) if stored.damaged.has_fetched() => {
+                self.patched(stored, range.clone(), read(stored, &span))?
+            }
+            Data::File(stored) => read(stored, &span)
+                .inspect_err(|error| stored.damaged.suspect(range.clone(), error))?,
         };
         Ok(Block {
             range,
@@ -322,6 +302,33 @@ impl Segment {
             behind: bytes.split_off(span.len()),
             bytes,
         })
+    }
+
+    /// The bytes of neighbouring records, with those that peers have sent in place of damaged ones.
+    /// If the disk cannot `read` them together, they are read one by one, and zeros stand for those
+    /// that are lost: these fail their check only if they are needed.
+    #[cold]
+    fn patched(
+        &self,
+        stored: &Stored,
+        range: Range<usize>,
+        read: Result<Bytes, ReadError>,
+    ) -> Result<Bytes, ReadError> {
+        if read == Err(ReadError::Cold) {
+            return read;
+        }
+        let start = self.directory.span(range.start).start;
+        let mut bytes = BytesMut::new();
+        for at in range {
+            let span = self.directory.span(at);
+            let own = || match &read {
+                Ok(all) => Some(all.slice(span.start - start..span.end - start)),
+                Err(_) => stored.read(&span, ReadMode::Blocking).ok(),
+            };
+            bytes.extend_from_slice(&stored.damaged.fetched(at).or_else(own).unwrap_or_default());
+            bytes.resize(span.end - start, 0);
+        }
+        Ok(bytes.freeze())
     }
 
     /// Returns record `at` from a block that holds it.
@@ -374,7 +381,7 @@ impl Segment {
     }
 
     fn reject_damaged(&self, stored: &Stored, at: usize) -> Result<(), ReadError> {
-        if !stored.damaged.contains(at) {
+        if !stored.damaged.rejects(at) {
             return Ok(());
         }
         let reason = format!("record {} was found damaged", self.directory.rev(at));
@@ -397,7 +404,9 @@ impl Segment {
             self.directory.rev(at),
             bytes.len()
         );
-        Err(ReadError::damaged(&stored.path, offset, reason))
+        let error = ReadError::damaged(&stored.path, offset, reason);
+        stored.damaged.suspect(at..at + 1, &error);
+        Err(error)
     }
 }
 

@@ -13,11 +13,13 @@
 //! Only one job runs at a time.
 
 mod garbage;
+mod mending;
 mod released;
 mod spill;
 mod tail;
 mod unindexed;
 
+pub use mending::Losses;
 pub use unindexed::Unindexed;
 
 use crate::buffers::Buffers;
@@ -90,6 +92,8 @@ pub struct Store {
     pass: Option<Pass>,
     /// Segments with a damaged header, directory or footer.
     damaged_frames: BTreeSet<FileId>,
+    /// Whether [`Store::losses`] has last found a file with damaged records.
+    has_damaged_records: bool,
     /// Whether the manifest or a side file is damaged.
     damaged_sides: bool,
 }
@@ -167,6 +171,7 @@ impl Store {
             file_bytes: FILE_BYTES,
             pass: None,
             damaged_frames: BTreeSet::new(),
+            has_damaged_records: false,
             damaged_sides: false,
         }
     }
@@ -339,10 +344,11 @@ impl Store {
         }
     }
 
-    /// Whether a rewrite would free much space, but needs a new durable index first.
+    /// Whether a rewrite would free much space or drop damaged records, but needs a new durable index first.
     #[must_use]
     pub fn wants_index(&self) -> bool {
-        self.droppable < self.releases && self.wasteful().is_some()
+        let waits = || self.wasteful().is_some() || self.mendable().is_some_and(|file| file.drops);
+        self.droppable < self.releases && waits()
     }
 
     /// Whether released records take so much space that there is more to do: files to rewrite or,
@@ -383,11 +389,13 @@ impl Store {
         if self.job.is_some() {
             return None;
         }
-        if let Some(number) = self.damaged_frame() {
-            return Some(self.begin_rewrite(number..number + 1, Vec::new()));
+        let drops_all = self.droppable >= self.releases;
+        if let Some(file) = self.mendable().filter(|file| drops_all || !file.drops) {
+            let left_out = file.drops.then(|| self.released[file.number].bits.clone());
+            let range = file.number..file.number + 1;
+            return Some(self.begin_rewrite(range, Vec::from_iter(left_out)));
         }
         let searches = !self.hurry && !std::mem::replace(&mut self.has_searched_small, true);
-        let drops_all = self.droppable >= self.releases;
         let range = match searches.then(|| self.small()).flatten() {
             Some(small) => small,
             None if drops_all => self.wasteful()?,
@@ -400,18 +408,6 @@ impl Store {
                 .map_or(Vec::new(), |some| some.bits.clone()),
         });
         Some(self.begin_rewrite(range, left_out.collect()))
-    }
-
-    /// A file to be rewritten because its header, directory or footer is damaged.
-    fn damaged_frame(&self) -> Option<usize> {
-        if self.damaged_frames.is_empty() {
-            return None;
-        }
-        let metas = self.manifest.segments.iter();
-        let mut damaged = metas.map(|meta| self.damaged_frames.contains(&meta.id));
-        damaged
-            .position(|damaged| damaged)
-            .filter(|number| !self.list.sealed[*number].segment.has_damaged())
     }
 
     /// Starts a rewrite. `left_out` may be empty.

@@ -114,6 +114,30 @@ pub enum WalError {
     },
 }
 
+impl WalError {
+    /// What is wrong, without the remedy for a member that cannot repair itself.
+    #[must_use]
+    pub fn cause(&self) -> String {
+        match self {
+            WalError::Damaged {
+                file,
+                offset,
+                reason,
+            } => {
+                format!("{file} is damaged at offset {offset}: {reason}")
+            }
+            WalError::SegmentMissing { dir, seq } => {
+                format!("log segment number {seq} is missing from {dir}")
+            }
+            WalError::BeginsAfter { .. } => "the store is older than the log".to_owned(),
+            WalError::EndsBefore { .. } => "the log is older than the store".to_owned(),
+            WalError::TermMismatch { .. } => "the log does not continue the store".to_owned(),
+            WalError::NoPosition { .. } => "the log has no valid snapshot record".to_owned(),
+            other => other.to_string(),
+        }
+    }
+}
+
 /// A remedy that always works.
 const REPLACE: &str = "remove this member from the cluster and add it again with an empty data \
                        directory (a cluster of one: restore a snapshot)";

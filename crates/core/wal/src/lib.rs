@@ -29,6 +29,7 @@ mod payload;
 mod read_back;
 mod replay;
 mod scan;
+mod scrub;
 pub mod snap;
 mod tail;
 mod window;
@@ -38,6 +39,7 @@ pub use error::WalError;
 pub use open::{Cut, Damage, From, Log, Opened, Outline, exists, open, open_with, outline, read};
 pub use payload::{Metadata, Position};
 pub use read_back::{Span, entries};
+pub use scrub::{Extent, Scrub, Scrubbed};
 pub use writer::{
     Options, Preparation, WalWriter, batch_bytes, create, create_founded, create_with,
     position_bytes,

@@ -99,5 +99,6 @@ fn read_error(path: FilePath, reason: &str) -> WalError {
         path,
         reason: reason.to_owned(),
         no_space: false,
+        is_data_lost: true,
     })
 }

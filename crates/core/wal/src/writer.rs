@@ -507,6 +507,21 @@ impl WalWriter {
         self.state
     }
 
+    /// The end of what was written so far.
+    #[must_use]
+    pub fn extent(&self) -> crate::Extent {
+        crate::Extent {
+            seq: self.current().seq,
+            offset: self.offset,
+        }
+    }
+
+    /// The number of the oldest segment.
+    #[must_use]
+    pub fn first_seq(&self) -> u64 {
+        self.segments[0].name.seq
+    }
+
     /// Bytes appended by this writer so far.
     pub fn appended_bytes(&self) -> u64 {
         self.appended_bytes

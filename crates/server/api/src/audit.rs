@@ -194,6 +194,11 @@ fn describe_other(out: &mut String, method: Method, request: &Bytes) {
             member(out, r.id);
             name(out, "peer_urls", &r.peer_urls.join(","));
         }
+        Method::OverviewReplaceMember => {
+            let r: tenet_proto::tenetpb::ReplaceMemberRequest = of(request);
+            member(out, r.id);
+            name(out, "peer_urls", &r.peer_urls.join(","));
+        }
         Method::MaintenanceMoveLeader | Method::OverviewMoveLeader => {
             member(out, of::<pb::MoveLeaderRequest>(request).target_id)
         }

@@ -93,6 +93,10 @@ pub trait Backend:
     fn leader(&self) -> Option<MemberId>;
     /// Whether this member is a learner.
     fn is_learner(&self) -> bool;
+    /// Whether it serves linearizable reads and watches.
+    fn serves_reads(&self) -> bool {
+        !self.is_learner()
+    }
     /// Why this member has not joined its cluster yet, and what to do; `None` if it has.
     fn held_back(&self) -> Option<String> {
         None

@@ -126,7 +126,12 @@ impl<B: Backend> Front<B> {
     ) -> Result<(), Status> {
         let backend = &self.0.backend;
         // Whether a read is serializable is known only from its request: see `range`.
-        if call.method.policy().learner == Learner::Rejects && backend.is_learner() {
+        let is_rejected = match call.method.policy().learner {
+            Learner::Rejects => backend.is_learner(),
+            Learner::Replica => !backend.serves_reads(),
+            Learner::Serves | Learner::Serializable => false,
+        };
+        if is_rejected {
             return Err(ApiError::NotSupportedForLearner.into());
         }
         let versions = &self.0.metrics.client_versions;
@@ -181,7 +186,7 @@ impl<B: Backend> Front<B> {
     /// As etcd's Range.
     #[inline]
     pub fn range(&self, call: &Call, request: RangeRequest) -> impl Answer<Opened<RangeResponse>> {
-        if !request.serializable && self.0.backend.is_learner() {
+        if !request.serializable && !self.0.backend.serves_reads() {
             return Either::Left(ready(Err(ApiError::NotSupportedForLearner.into())));
         }
         Either::Right(self.0.backend.range(call, request))

@@ -34,8 +34,10 @@ pub enum Leader {
 pub enum Learner {
     /// It always does.
     Serves,
-    /// It does if the request is serializable.
+    /// It does if the request is serializable, or with `--learner-reads`.
     Serializable,
+    /// It does with `--learner-reads`.
+    Replica,
     /// It never does.
     Rejects,
 }
@@ -113,19 +115,19 @@ impl Method {
     pub const fn policy(self) -> Policy {
         use Effect::{Local, Read, Write};
         use Leader::{Needed, NotNeeded, UnlessSerializable};
-        use Learner::{Rejects, Serializable, Serves};
+        use Learner::{Rejects, Replica, Serializable, Serves};
         use Limits::{Proposal, Space};
         use Rights::{Keys, Open, Own, Root, User};
         #[rustfmt::skip]
         let policy = match self {
             Method::KvRange => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::range),
-            Method::KvRangeStream => row(Read, UnlessSerializable, Rejects, Limits::None, Keys),
+            Method::KvRangeStream => row(Read, UnlessSerializable, Replica, Limits::None, Keys),
             Method::KvPut => row(Write, Needed, Rejects, Space, Keys).described(slow::put),
             Method::KvDeleteRange => row(Write, Needed, Rejects, Proposal, Keys).described(slow::delete_range),
             Method::KvTxn => row(Write, UnlessSerializable, Rejects, Space, Keys).described(slow::txn),
             Method::KvCompact => row(Write, Needed, Rejects, Proposal, Root),
 
-            Method::WatchWatch => row(Read, NotNeeded, Rejects, Limits::None, Keys),
+            Method::WatchWatch => row(Read, NotNeeded, Replica, Limits::None, Keys),
 
             Method::LeaseGrant => row(Write, Needed, Rejects, Space, User),
             Method::LeaseRevoke => row(Write, Needed, Rejects, Proposal, Keys),
@@ -136,7 +138,7 @@ impl Method {
             Method::ClusterMemberAdd => row(Write, Needed, Rejects, Proposal, Root),
             Method::ClusterMemberRemove => row(Write, Needed, Rejects, Proposal, Root),
             Method::ClusterMemberUpdate => row(Write, Needed, Rejects, Proposal, Root),
-            Method::ClusterMemberList => row(Read, UnlessSerializable, Rejects, Limits::None, User),
+            Method::ClusterMemberList => row(Read, UnlessSerializable, Replica, Limits::None, User),
             Method::ClusterMemberPromote => row(Write, Needed, Rejects, Proposal, Root),
 
             Method::MaintenanceAlarm => row(Write, Needed, Rejects, Proposal, User),
@@ -156,9 +158,9 @@ impl Method {
             Method::ElectionObserve => row(Read, Needed, Rejects, Limits::None, Keys),
             Method::ElectionResign => row(Write, Needed, Rejects, Proposal, Keys),
 
-            Method::HealthCheck => row(Local, NotNeeded, Rejects, Limits::None, Open),
-            Method::HealthList => row(Local, NotNeeded, Rejects, Limits::None, Open),
-            Method::HealthWatch => row(Local, NotNeeded, Rejects, Limits::None, Open),
+            Method::HealthCheck => row(Local, NotNeeded, Replica, Limits::None, Open),
+            Method::HealthList => row(Local, NotNeeded, Replica, Limits::None, Open),
+            Method::HealthWatch => row(Local, NotNeeded, Replica, Limits::None, Open),
 
             Method::InsightTop | Method::InsightSlow => row(Local, NotNeeded, Serves, Limits::None, Root),
 
@@ -171,12 +173,14 @@ impl Method {
 
             Method::OverviewMembers => row(Local, NotNeeded, Serves, Limits::None, User),
             Method::OverviewMoveLeader => row(Local, Needed, Rejects, Limits::None, Root),
+            Method::OverviewJoinToken => row(Local, NotNeeded, Rejects, Limits::None, Root),
+            Method::OverviewReplaceMember => row(Write, Needed, Rejects, Proposal, Root),
             Method::OverviewCaller | Method::OverviewLogout => row(Local, NotNeeded, Serves, Limits::None, Open),
 
             Method::AuthStatus => row(Read, Needed, Rejects, Limits::None, Open),
             Method::AuthUserGet | Method::AuthRoleGet => row(Read, Needed, Rejects, Limits::None, Own),
             Method::AuthUserList | Method::AuthRoleList => row(Read, Needed, Rejects, Limits::None, Root),
-            Method::Authenticate => row(Write, Needed, Rejects, Proposal, Open),
+            Method::Authenticate => row(Write, Needed, Replica, Proposal, Open),
             Method::AuthEnable
             | Method::AuthDisable
             | Method::AuthUserAdd
@@ -213,7 +217,8 @@ pub fn markdown() -> String {
         };
         let learner = match policy.learner {
             Learner::Serves => "served",
-            Learner::Serializable => "if serializable",
+            Learner::Serializable => "if serializable, or with `--learner-reads`",
+            Learner::Replica => "with `--learner-reads`",
             Learner::Rejects => "rejected",
         };
         let limits = match policy.limits {

@@ -47,6 +47,11 @@ pub enum StartError {
          remove the one with the older files"
     )]
     HiddenLog { usual: PathBuf, given: PathBuf },
+    #[error(
+        "cannot recover the cluster: {0}; {remedy}, and start this member again",
+        remedy = .0.remedy()
+    )]
+    NotRecovered(Box<RestoreError>),
     #[error(transparent)]
     Boot(#[from] BootError),
     #[error(transparent)]

@@ -11,6 +11,7 @@ mod lock;
 mod migration;
 mod new_cluster;
 mod prepare;
+mod repair;
 mod restore;
 mod to_etcd;
 
@@ -19,6 +20,7 @@ pub use etcd_directory::EtcdDirectory;
 pub use migration::MigrateError;
 pub use new_cluster::{NewCluster, NewDirectory};
 pub use prepare::is_initialized;
+pub use repair::RebuildError;
 pub use restore::{Restore, RestoreTarget};
 pub use to_etcd::{MigrateDirectoryError, MigrateTarget, Migrated, migrate_to_etcd};
 

@@ -235,7 +235,7 @@ pub(crate) fn write_files(
     loop {
         for completion in disk.take_completions() {
             match runner.completed(completion, disk)? {
-                None | Some(JobResult::Scrubbed(_)) => {}
+                None | Some(JobResult::Scrubbed(_) | JobResult::LogScrubbed(_)) => {}
                 Some(JobResult::Done { .. }) => return Ok(disk.run(log)?),
                 Some(JobResult::Abandoned(why)) => return Err(why.into()),
             }
@@ -326,6 +326,7 @@ mod tests {
             path: FilePath::new("pipe"),
             reason: String::new(),
             no_space: false,
+            is_data_lost: false,
         };
         restore.writes.begin(move || Err(error.clone())).unwrap();
         let (cluster, mut state) = imported(&restore);

@@ -36,6 +36,7 @@ pub use memory::cached_bytes_max;
 pub use metrics::DiskMetrics;
 
 use rustix::fs::{Advice, fadvise};
+use rustix::io::Errno;
 use segment::OpenSegment;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -359,7 +360,10 @@ fn disk_error(operation: &'static str, path: FilePath, error: &io::Error) -> Dis
         error.kind(),
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded
     );
+    // File systems report their own failed checksums with the last two.
+    let lost = [Errno::IO, Errno::BADMSG, Errno::UCLEAN];
     DiskError {
+        is_data_lost: Errno::from_io_error(error).is_some_and(|number| lost.contains(&number)),
         operation,
         path,
         reason: error.to_string(),

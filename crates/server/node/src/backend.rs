@@ -88,6 +88,10 @@ impl Backend for Node {
         self.progress().is_learner()
     }
 
+    fn serves_reads(&self) -> bool {
+        self.learner_reads || !self.is_learner()
+    }
+
     fn held_back(&self) -> Option<String> {
         self.held_back.lock().clone()
     }

@@ -154,7 +154,7 @@ impl Node {
     async fn admit(&self, span: Option<&Span>) -> Result<Span, ApiError> {
         let span = span.ok_or(ApiError::EmptyKey)?;
         if !span.serializable {
-            if self.is_learner() {
+            if !self.serves_reads() {
                 return Err(ApiError::NotSupportedForLearner);
             }
             self.read_barrier().await?;

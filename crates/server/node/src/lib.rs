@@ -23,6 +23,7 @@ mod overview;
 mod peers;
 mod preload;
 mod reads;
+mod repair;
 mod snapshot;
 mod start;
 mod status;
@@ -35,6 +36,7 @@ pub use auto_compaction::compact_when_due;
 pub use node::Node;
 pub use options::Options;
 pub use peers::{
-    HashChecks, PeerSettings, PeerTls, Peers, check_at_start, check_forced_out, check_founder, join,
+    HashChecks, Joined, PeerSettings, PeerTls, Peers, check_at_start, check_forced_out, join,
 };
+pub use repair::{Admission, Cleared, Desk, RepairSettings, Repairs, Survey, survey};
 pub use start::{Locked, open, start};

@@ -203,11 +203,20 @@ impl Node {
         context: Bytes,
     ) -> Result<Vec<pb::Member>, ApiError> {
         let change = ConfChange {
-            id: self.frontend.next_id(),
+            id: 0,
             change_type: kind.into(),
             node_id: id.get(),
             context,
         };
+        self.propose_change(change).await
+    }
+
+    /// Gives a change an id, and waits until it is applied. Returns the members after it.
+    pub(crate) async fn propose_change(
+        &self,
+        mut change: ConfChange,
+    ) -> Result<Vec<pb::Member>, ApiError> {
+        change.id = self.frontend.next_id();
         let outcome = self.ask(|waiter| Input::ProposeChange(Box::new(Change { change, waiter })));
         match outcome.await.map_err(|error| self.with_cause(error))? {
             Outcome::Members(members) => Ok(members),
@@ -254,7 +263,7 @@ impl Node {
 /// Checks and normalizes peer URLs. As in etcd there must be at least one, and each has only a
 /// scheme, a host and a port. Spaces and letter case are normalized, so that all members store the
 /// same text.
-fn normal_urls(urls: &[String]) -> Result<Vec<String>, ApiError> {
+pub(crate) fn normal_urls(urls: &[String]) -> Result<Vec<String>, ApiError> {
     let normal = |text: &String| {
         let [url] = &parse_urls(text).ok()?[..] else {
             return None;

@@ -68,6 +68,8 @@ pub struct Parts {
     /// Whether changes of members are rejected that could cost the cluster its quorum.
     pub(crate) strict_reconfiguration: bool,
     pub(crate) election_timeout: Duration,
+    /// Whether it serves linearizable reads and watches as a learner too.
+    pub(crate) learner_reads: bool,
     /// Whether this member started without data, and does not vote before [`Node::take_part`].
     pub(crate) is_newcomer: bool,
 }

@@ -27,6 +27,12 @@ pub struct Options {
     pub joins: Option<Identity>,
     /// Go on without the other members (`--force-new-cluster`).
     pub force_new_cluster: bool,
+    /// `--repair`.
+    pub repairs: bool,
+    /// `--scrub-interval`.
+    pub scrub_pause_ms: u64,
+    /// `--learner-reads`.
+    pub learner_reads: bool,
     /// Whether changes of members that could cost the quorum are refused
     /// (`--strict-reconfig-check`).
     pub strict_reconfiguration: bool,
@@ -93,6 +99,9 @@ impl Options {
             initial_cluster_token: "etcd-cluster".to_owned(),
             joins: None,
             force_new_cluster: false,
+            repairs: true,
+            scrub_pause_ms: 3_600_000,
+            learner_reads: false,
             strict_reconfiguration: true,
             snapshot_count: SNAPSHOT_COUNT,
             auto_compaction: None,

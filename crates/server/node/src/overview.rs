@@ -1,14 +1,19 @@
 //! The Overview service: the whole cluster, for a caller that reaches only this member.
 
 use crate::Node;
-use crate::peers::own_report;
+use crate::members::normal_urls;
+use crate::peers::{out_of_service, own_report};
 use futures_util::future::join_all;
 use std::time::{Duration, SystemTime};
 use tenet_api::{Backend as _, Call, OverviewService, Status};
 use tenet_base::MemberId;
+use tenet_base::limits::JOIN_TOKEN_MS;
 use tenet_doctor::{Cluster, Page, Seen, findings};
+use tenet_member::repair::succession::{Right, is_placeholder};
+use tenet_member::repair::{Entrant, Reply};
 use tenet_proto::etcdserverpb::{Member, MoveLeaderRequest, MoveLeaderResponse};
 use tenet_proto::tenetpb as pb;
+use tenet_proto::{ApiError, Code};
 
 impl OverviewService for Node {
     async fn members(
@@ -58,6 +63,57 @@ impl OverviewService for Node {
         })
     }
 
+    async fn join_token(
+        &self,
+        _: &Call,
+        _: pb::JoinTokenRequest,
+    ) -> Result<pb::JoinTokenResponse, Status> {
+        let peers = self.peers.get().ok_or(ApiError::Stopped)?;
+        Ok(pb::JoinTokenResponse {
+            header: Some(self.header()),
+            token: peers.repairs.issue_token(),
+            ttl_s: JOIN_TOKEN_MS / 1_000,
+        })
+    }
+
+    async fn replace_member(
+        &self,
+        _: &Call,
+        request: pb::ReplaceMemberRequest,
+    ) -> Result<pb::ReplaceMemberResponse, Status> {
+        let peers = self.peers.get().ok_or(ApiError::Stopped)?;
+        self.read_barrier().await?;
+        let listed = || self.views().load().cluster.members.clone();
+        let old = listed()
+            .into_iter()
+            .find(|member| member.id.get() == request.id);
+        let old = old.ok_or(ApiError::MemberNotFound)?;
+        // An earlier call was cut short after the removal, which has taken the old URLs with it.
+        let is_successor = is_placeholder(&old.peer_urls);
+        let mut peer_urls = match request.peer_urls.is_empty() && !is_successor {
+            true => old.peer_urls,
+            false => normal_urls(&request.peer_urls)?,
+        };
+        peer_urls.sort();
+        let entrant = Entrant {
+            name: old.name,
+            peer_urls,
+            replaces: (!is_successor).then_some(old.id),
+        };
+        match peers.seat(&entrant, Right::Root).await {
+            Ok(member) => Ok(pb::ReplaceMemberResponse {
+                header: Some(self.header()),
+                member: Some((&member).into()),
+                members: listed().iter().map(Into::into).collect(),
+            }),
+            Err(Reply::Wait(why) | Reply::Refuse(why)) => Err(Status::new(
+                Code::FailedPrecondition,
+                format!("cannot replace the member: {why}"),
+            )),
+            Err(other) => unreachable!("unexpected refusal: {other:?}"),
+        }
+    }
+
     async fn caller(
         &self,
         call: &Call,
@@ -94,7 +150,10 @@ impl Node {
             None => Err("this member is not connected to its peers".to_owned()),
         };
         let (status, metrics, round_trip) = match answer {
-            Ok((report, took)) => (Ok(report.status.unwrap_or_default()), report.metrics, took),
+            Ok((report, took)) => match out_of_service(&report) {
+                Some(why) => (Err(why), report.metrics, took),
+                None => (Ok(report.status.unwrap_or_default()), report.metrics, took),
+            },
             Err(reason) => (Err(reason), String::new(), Duration::ZERO),
         };
         let page = Page::parse(&metrics, SystemTime::now());

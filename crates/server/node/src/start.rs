@@ -14,7 +14,9 @@ use tenet_base::limits::LISTINGS_MAX;
 use tenet_base::{Clock as _, limits};
 use tenet_datadir::{DataDir, StartError};
 use tenet_disk::{Pacer, RealDisk, Roots};
-use tenet_member::{Booted, Identity, LagLimits, Limits, WatchOptions};
+use tenet_member::repair::Data;
+use tenet_member::repair::recovery::Recovery;
+use tenet_member::{BootError, Booted, Identity, LagLimits, Limits, WatchOptions};
 use tenet_runtime::{Actors, Metrics, SystemClock, TaskWaiter, Threads};
 use tenet_state::Member;
 use tokio::sync::Semaphore;
@@ -72,6 +74,19 @@ impl Locked<'_> {
     #[must_use]
     pub fn identity(&self) -> Identity {
         self.booted.identity
+    }
+
+    pub(crate) fn data(&self) -> Data {
+        self.booted.data()
+    }
+
+    pub(crate) fn members(&self) -> &[Member] {
+        &self.booted.members
+    }
+
+    /// The order that `tenet recover` has left, if any.
+    pub(crate) fn recovery(&self) -> Result<Option<Recovery>, BootError> {
+        Recovery::read(&self.disk)
     }
 
     /// The members that the start removes for `--force-new-cluster`.
@@ -138,6 +153,7 @@ impl Locked<'_> {
             preload_bytes: options.preload_bytes,
             strict_reconfiguration: options.strict_reconfiguration,
             election_timeout: Duration::from_millis(options.election_ms),
+            learner_reads: options.learner_reads,
             is_newcomer: booted.is_newcomer,
             held_back: Mutex::default(),
             snapshots: Arc::new(Semaphore::new(limits::SNAPSHOTS_MAX)),
@@ -145,7 +161,7 @@ impl Locked<'_> {
     }
 }
 
-fn member_options(options: &Options, pacer: &Pacer) -> tenet_member::Options {
+pub(crate) fn member_options(options: &Options, pacer: &Pacer) -> tenet_member::Options {
     let clock = SystemClock::default();
     let unix_ms = clock.unix_ms();
     tenet_member::Options {
@@ -155,6 +171,8 @@ fn member_options(options: &Options, pacer: &Pacer) -> tenet_member::Options {
         initial_cluster_token: options.initial_cluster_token.clone(),
         joins: options.joins,
         force_new_cluster: options.force_new_cluster,
+        repairs: options.repairs,
+        scrub_pause_ms: options.scrub_pause_ms,
         election_ticks: (options.election_ms / options.heartbeat_ms) as u32,
         tick_ms: options.heartbeat_ms,
         initial_tick_advance: options.initial_election_tick_advance,

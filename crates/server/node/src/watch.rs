@@ -148,9 +148,8 @@ impl Watches {
             Pulled::Long => self.keep_long(session.0.take_long().expect("the pull has said so")),
             Pulled::Anonymous => return Err(ApiError::AuthEnabled),
             Pulled::Unreadable(error) => {
-                self.node.report_damage();
                 tracing::error!(%error, "failed to read the history for a watch");
-                return Err(ApiError::Corrupt);
+                return Err(self.node.report_damage());
             }
         }
         out.extend(self.pulled.drain(..));

@@ -19,12 +19,15 @@ use std::time::Duration;
 use tenet_base::{ClusterId, LeaseId, MemberId, Revision};
 use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
+use tenet_member::repair::{Reply, Request as Repair};
 use tenet_proto::Versions;
 use tenet_proto::etcdserverpb::{
     LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 use tenet_proto::leasepb::{LeaseInternalRequest, LeaseInternalResponse};
-use tenet_proto::peer::{RENEWALS_PATH, REPORT_PATH, decode_renewals, encode_renewals};
+use tenet_proto::peer::{
+    RENEWALS_PATH, REPAIR_PATH, REPORT_PATH, decode_renewals, encode_renewals,
+};
 use tenet_proto::tenetpb::SelfReport;
 use tenet_tls::ClientTls;
 use tokio::sync::Semaphore;
@@ -136,6 +139,30 @@ impl Client {
         report
             .map(Some)
             .map_err(|error| CallError::Answer(error.to_string()))
+    }
+
+    /// Sends a request about repairs; `None` if the peer takes no part in them, as etcd. The `secret` of
+    /// this process proves where it listens.
+    ///
+    /// # Errors
+    /// If no URL responds.
+    pub async fn repair(
+        &self,
+        urls: &[PeerUrl],
+        request: &Repair,
+        secret: Option<&str>,
+    ) -> Result<Option<Reply>, CallError> {
+        let invalid = |error: serde_json::Error| CallError::Answer(error.to_string());
+        let asked = CallRequest {
+            kind: Some("application/json"),
+            token: secret.and_then(|secret| HeaderValue::from_str(secret).ok()),
+            ..post(REPAIR_PATH, serde_json::to_vec(request).map_err(invalid)?)
+        };
+        let answered = self.ask(urls, asked).await?;
+        if answered.status == StatusCode::NOT_FOUND {
+            return Ok(None);
+        }
+        serde_json::from_slice(&good(answered)?.body).map_err(invalid)
     }
 
     /// Gets whether a downgrade is enabled.

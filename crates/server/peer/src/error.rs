@@ -52,6 +52,15 @@ pub enum CallError {
 }
 
 impl CallError {
+    /// Whether the host has answered that no member runs there.
+    pub(crate) fn is_closed(&self) -> bool {
+        match self {
+            CallError::Connect(error) => error.kind() == io::ErrorKind::ConnectionRefused,
+            CallError::Status { text, .. } => text.starts_with(tenet_proto::OUT_OF_SERVICE),
+            _ => false,
+        }
+    }
+
     /// Converts an error of the HTTP library, with its source.
     pub(crate) fn http(error: hyper::Error) -> CallError {
         use std::error::Error as _;

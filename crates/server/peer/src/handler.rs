@@ -6,6 +6,7 @@ use std::pin::Pin;
 use tenet_base::{LeaseId, MemberId, Revision};
 use tenet_member::Witness;
 use tenet_member::corruption::HashKv;
+use tenet_member::repair::{Reply, Request};
 use tenet_proto::Versions;
 use tenet_proto::etcdserverpb::LeaseTimeToLiveResponse;
 use tenet_proto::raftpb::Message;
@@ -87,6 +88,10 @@ pub trait Handler: Send + Sync + 'static {
     /// Reports that messages to a peer were lost.
     fn report_unreachable(&self, id: MemberId);
 
+    /// Reports that no member runs at the URL of a peer: the port is closed, or its process is out of
+    /// service.
+    fn report_closed(&self, _id: MemberId) {}
+
     /// Reports whether a snapshot has reached a peer.
     fn report_snapshot(&self, id: MemberId, arrived: bool);
 
@@ -102,6 +107,12 @@ pub trait Handler: Send + Sync + 'static {
 
     /// The status and health of the member, if it tells them.
     fn self_report(&self) -> ResponseFuture<Option<SelfReport>> {
+        Box::pin(async { None })
+    }
+
+    /// Answers a request about repairs from the process with this secret, if the member takes part in
+    /// them.
+    fn repair(&self, _request: Request, _secret: String) -> ResponseFuture<Option<Reply>> {
         Box::pin(async { None })
     }
 

@@ -56,7 +56,7 @@ pub use handler::{
 pub use metrics::{Metrics, PeerCounts};
 pub use network::Network;
 pub use options::Options;
-pub use serve::PeerServer;
+pub use serve::{PeerServer, Phase, StandIn, StandInServer};
 pub use snapshot::DatabaseStream;
 pub use transport::Transport;
 pub use url::{PeerUrl, UrlError};

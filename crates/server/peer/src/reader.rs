@@ -22,6 +22,10 @@ use tenet_proto::peer::{AppendDecoder, MessageDecoder, StreamError, is_link_hear
 use tenet_proto::raftpb::Message;
 use tokio::time::{Instant, sleep_until, timeout};
 
+/// After the end of a stream, so many attempts follow each other quickly. A process that dies closes its
+/// sockets one by one, and an election waits for the news that all are closed.
+const QUICK_DIALS: u32 = 10;
+
 /// Why a stream has ended.
 #[derive(Debug, thiserror::Error)]
 enum End {
@@ -39,8 +43,10 @@ enum End {
 /// Reads streams of one kind from a peer until the task is aborted.
 pub(crate) async fn run(contact: Arc<Contact>, kind: Kind) {
     let mut log_limit = LogLimit::default();
+    let mut quick_dials: u32 = 0;
     loop {
         let began = Instant::now();
+        let mut interval = Duration::from_millis(PEER_DIAL_INTERVAL_MS);
         match dial(&contact, kind).await {
             Ok((body, _connection)) => {
                 contact.status.activate();
@@ -59,15 +65,22 @@ pub(crate) async fn run(contact: Arc<Contact>, kind: Kind) {
                     log_limit.reset();
                 }
                 log_end(&contact, kind, &mut log_limit, &end);
+                quick_dials = QUICK_DIALS;
             }
             Err(error) => {
                 contact
                     .status
                     .deactivate(kind.name(), "dial", &error.to_string());
                 log_rejection(&contact, kind, &mut log_limit, &error);
+                if error.is_closed() {
+                    contact.shared.handler.report_closed(contact.id);
+                }
+                if let Some(left) = quick_dials.checked_sub(1) {
+                    (quick_dials, interval) = (left, interval / (2 * QUICK_DIALS));
+                }
             }
         }
-        sleep_until(began + Duration::from_millis(PEER_DIAL_INTERVAL_MS)).await;
+        sleep_until(began + interval).await;
     }
 }
 

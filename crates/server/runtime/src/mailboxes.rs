@@ -9,8 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tenet_base::{Revision, limits};
+use tenet_member::repair::files::Part;
 use tenet_member::{ApplyInput, Input, KeeperInput, LogInput};
 use tenet_proto::raftpb::Message;
+use tenet_store::Rev;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -25,6 +27,12 @@ pub trait Outlet: Send + Sync {
     fn members_changed(&self);
     /// This member was removed from its cluster and has to stop soon.
     fn removed(&self);
+
+    /// Asks the peers for damaged values. The result is reported as [`ApplyInput::Fetched`].
+    fn fetch(&self, wanted: Vec<Rev>);
+
+    /// This member has to replace a part of its data, for this reason.
+    fn replace(&self, part: Part, reason: String);
 }
 
 /// A message to an actor, or the request to stop.

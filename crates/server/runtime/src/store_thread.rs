@@ -93,6 +93,18 @@ impl StoreLog {
                         log_damage(damage);
                     }
                 }
+                ApplyInput::LogScrubbed(found) => {
+                    metrics.scrubbed_bytes.add(found.bytes);
+                    if let Some((_, error)) = &found.damage {
+                        metrics.damages_found.add(1);
+                        tracing::error!(
+                            repair = "log",
+                            error = error.cause(),
+                            "found damage in the WAL. No data is lost: flushing the store, so that \
+                             the segment can be removed. Check the disk"
+                        );
+                    }
+                }
                 ApplyInput::Space(report) => log_space(report),
                 _ => {}
             }
@@ -126,15 +138,10 @@ fn log_abandoned(why: &Abandoned) {
         }
         Abandoned::Unreadable(error) => tracing::error!(
             %error,
-            "a store file cannot be rewritten: a value in it is damaged. {DAMAGE_ADVICE}"
+            "a store file cannot be rewritten: a value in it is damaged. Check the disk"
         ),
     }
 }
-
-/// What to do about damaged values.
-const DAMAGE_ADVICE: &str = "Reads of damaged values fail, all others are served. Check the \
-                             disk; then restore this member from a snapshot, or remove it and \
-                             add it again";
 
 fn log_damage(damage: &Damage) {
     let error = &damage.error;
@@ -143,7 +150,7 @@ fn log_damage(damage: &Damage) {
             %error,
             %revision,
             records = damage.records.len(),
-            "found damaged values on disk. {DAMAGE_ADVICE}"
+            "found damaged values on disk; they are not served. Check the disk"
         ),
         None => tracing::error!(
             %error,

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, limits};
 use tenet_disk::RealDisk;
+use tenet_member::repair::files::Part;
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, Consensus, Input, KeeperInput, Lessor, LogInput, LogOutputs,
     LogWriter, Notice, Outputs, Waiter,
@@ -122,6 +123,9 @@ fn pass_on(mut out: Outputs<TaskWaiter>, mailboxes: &Mailboxes, metrics: &Metric
             why,
         );
     }
+    if let Some(reason) = out.forgot.take() {
+        mailboxes.outlet(|outlet| outlet.replace(Part::Member, reason));
+    }
     if out.delayed > 0 {
         metrics.delayed_writes.add(out.delayed);
     }
@@ -176,6 +180,9 @@ fn log_notice(notice: &Notice) {
             tracing::info!(target: "raft", "elected leader {leader} at term {term}");
         }
         Notice::LostLeader(term) => tracing::warn!(%term, "lost the leader"),
+        Notice::LeaderGone(leader) => {
+            tracing::warn!(%leader, "the process of the leader is gone; electing another at once");
+        }
         Notice::RefusedMessage(why) => tracing::warn!(%why, "rejected a message of a peer"),
         Notice::DiskSlow { ticks } => tracing::warn!(
             ticks,
@@ -243,6 +250,12 @@ fn report_durable(out: &mut LogOutputs, mailboxes: &Mailboxes) {
     if let Some(error) = &out.fatal {
         fatal::exit("failed to write the WAL", error);
     }
+    if std::mem::take(&mut out.is_mended) {
+        tracing::warn!(
+            repair = "log",
+            "removed the damaged part of the WAL; the store has all of it"
+        );
+    }
     if std::mem::take(&mut out.no_space) {
         tracing::warn!("no disk space for the next WAL segment; writes wait until there is");
         mailboxes.store.push(Mail::Message(KeeperInput::NoSpace));
@@ -292,14 +305,7 @@ pub(crate) fn run_applier(
         if let Some(fatal) = &out.fatal {
             fatal::exit("failed to apply a committed entry", fatal);
         }
-        if let Some(why) = &out.stuck {
-            tracing::error!(
-                error = %why,
-                "kept-bytes" = limits::LOG_UNAPPLIED_BYTES_MAX,
-                "stopped applying entries; only serializable reads are served. This member still \
-                 votes, and acknowledges entries until they fill kept-bytes; replace it before then"
-            );
-        }
+        pass_damage_on(&mut out, mailboxes);
         deadline = out
             .work_left
             .then(|| Instant::now() + begin.elapsed() * out.rest);
@@ -337,6 +343,30 @@ pub(crate) fn run_applier(
             mailboxes.router.stop();
             return;
         }
+    }
+}
+
+fn pass_damage_on(out: &mut ApplyOutputs<TaskWaiter>, mailboxes: &Mailboxes) {
+    if out.mended > 0 {
+        tracing::warn!(
+            repair = "fetch",
+            values = out.mended,
+            "replaced damaged values by the copies of a peer; check the disk"
+        );
+    }
+    if let Some(why) = &out.stuck {
+        tracing::error!(
+            error = %why,
+            "kept-bytes" = limits::LOG_UNAPPLIED_BYTES_MAX,
+            "stopped applying entries until a peer sends the value; only serializable reads are \
+             served. This member still votes, and acknowledges entries until they fill kept-bytes"
+        );
+    }
+    if !out.fetch.is_empty() {
+        mailboxes.outlet(|outlet| outlet.fetch(std::mem::take(&mut out.fetch)));
+    }
+    if let Some(reason) = out.rebuild {
+        mailboxes.outlet(|outlet| outlet.replace(Part::Store, reason.to_owned()));
     }
 }
 

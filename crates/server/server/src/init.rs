@@ -3,10 +3,14 @@
 
 use crate::log;
 use nix::libc;
+use nix::sys::prctl;
 use rustix::process::{Resource, getrlimit};
+use std::ffi::CString;
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use tenet_cli::log::{Entry, Level};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -70,11 +74,32 @@ fn no_threads(error: &io::Error) -> String {
     format!("failed to start threads: {error}")
 }
 
+/// The program of this process, even if an upgrade has replaced its file.
+const OWN_PROGRAM: &str = "/proc/self/exe";
+
+/// Starts the program again with the same pid, arguments and environment, so that no supervisor is
+/// needed or disturbed. Returns only if that fails.
+pub(crate) fn restart() -> io::Error {
+    let mut args = std::env::args_os();
+    let called_as = args.next().unwrap_or_default();
+    Command::new(OWN_PROGRAM).arg0(called_as).args(args).exec()
+}
+
+/// Gives the process its name back after a [`restart`], for `ps` and `pkill`.
+pub(crate) fn keep_name(called_as: &str) {
+    if let (Ok(now), Ok(name)) = (prctl::get_name(), CString::new(called_as))
+        && now.as_c_str() == c"exe"
+    {
+        // If this fails, only the name is wrong.
+        let _ = prctl::set_name(&name);
+    }
+}
+
 /// Opts out of transparent huge pages, which many distributions give to every process. They hold on to
 /// memory that is free in part.
 pub(crate) fn keep_pages_small() {
     // If this fails, the process only takes more memory.
-    let _ = nix::sys::prctl::set_thp_disable(true);
+    let _ = prctl::set_thp_disable(true);
 }
 
 /// Makes the kernel's table of descriptors large at once. It doubles when it is full, and in a process with

@@ -2,14 +2,18 @@
 
 use crate::config::ServerConfig;
 use crate::log;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
-use tenet_node::{Node, Peers};
+use tenet_node::{Desk, Node, Peers};
 use tenet_peer::PeerServer;
-use tenet_transport::{ListenError, Listener, Role, Serving, SocketOptions};
+use tenet_tls::ServerTls;
+use tenet_transport::{Connection, ListenError, Listener, Role, Serving, SocketOptions};
 use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 /// Pause after a connection from a peer could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -163,26 +167,121 @@ pub(crate) fn serve_peers(config: &ServerConfig, peers: &Peers, listeners: Vec<L
     for (listener, url) in listeners.into_iter().zip(&config.listen_peer_urls) {
         let entry = Entry::new(Level::Info, "serving peer traffic");
         log::write(&entry.with("address", listener.address.as_str()));
-        tokio::spawn(accept_peers(listener, peers.server(url.is_tls())));
+        let server: PeerServer = peers.server(url.is_tls());
+        let serve = move |connection, remote: String| {
+            let server = server.clone();
+            async move { server.serve(connection, &remote, address_of(&remote)).await }
+        };
+        tokio::spawn(async move { accept(&listener, serve).await });
     }
 }
 
-/// Accepts the connections of peers until the process ends.
-async fn accept_peers(listener: Listener, server: PeerServer) {
+/// Accepts connections for ever, and serves each on a task of its own.
+async fn accept<F>(listener: &Listener, serve: impl Fn(Connection, String) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
     loop {
         match listener.accept().await {
-            Ok((connection, remote)) => {
-                let server = server.clone();
-                tokio::spawn(async move {
-                    let address = remote.parse::<SocketAddr>().ok();
-                    let address = address.map(|address| address.ip());
-                    server.serve(connection, &remote, address).await;
-                });
-            }
+            Ok((connection, remote)) => drop(tokio::spawn(serve(connection, remote))),
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection from a peer");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
+        }
+    }
+}
+
+fn address_of(remote: &str) -> Option<IpAddr> {
+    remote.parse().ok().map(|address: SocketAddr| address.ip())
+}
+
+/// The listeners while a [`Desk`] answers on them.
+pub(crate) struct Lent {
+    /// Dropped to end the loan.
+    loan: watch::Sender<()>,
+    peers: Vec<JoinHandle<Listener>>,
+    others: Vec<(JoinHandle<Listener>, Role)>,
+    runtime: Handle,
+}
+
+impl Listeners {
+    /// Lets a desk answer peers, and also probes once the process is out of service. Before that, clients
+    /// wait for the member.
+    pub(crate) fn lend(
+        self,
+        desk: &Arc<Desk>,
+        peer_tls: Option<&ServerTls>,
+        client_tls: Option<&ServerTls>,
+    ) -> Lent {
+        let (loan, runtime) = (watch::Sender::new(()), self.peers.runtime);
+        let lend = |listener: Listener, is_for_peers: bool| {
+            let tls = if is_for_peers { peer_tls } else { client_tls };
+            let server = desk.server(tls.filter(|_| !listener.schemes.plain).cloned());
+            let serve = move |connection, remote: String| {
+                let server = server.clone();
+                async move {
+                    match is_for_peers {
+                        true => server.serve(connection, &remote, address_of(&remote)).await,
+                        false => server.serve_probes(connection, &remote).await,
+                    }
+                }
+            };
+            let (desk, mut loan) = (desk.clone(), loan.subscribe());
+            runtime.spawn(async move {
+                let answer = async {
+                    if !is_for_peers {
+                        desk.out_of_service().await;
+                    }
+                    accept(&listener, serve).await;
+                };
+                tokio::select! {
+                    () = answer => {}
+                    _ = loan.changed() => {}
+                }
+                listener
+            })
+        };
+        let peers = self
+            .peers
+            .sockets
+            .into_iter()
+            .map(|listener| lend(listener, true))
+            .collect();
+        let others = self.clients.into_iter().chain(self.metrics);
+        let others = others
+            .map(|Opened { listener, role }| (lend(listener, false), role))
+            .collect();
+        Lent {
+            loan,
+            peers,
+            others,
+            runtime,
+        }
+    }
+}
+
+impl Lent {
+    /// Takes the listeners back. Connections that the desk has accepted stay with it.
+    pub(crate) async fn take_back(self) -> Listeners {
+        drop(self.loan);
+        let returned = async |task: JoinHandle<Listener>| task.await.expect("the task only waits");
+        let (mut sockets, mut opened) = (Vec::new(), Vec::new());
+        for task in self.peers {
+            sockets.push(returned(task).await);
+        }
+        for (task, role) in self.others {
+            let listener = returned(task).await;
+            opened.push(Opened { listener, role });
+        }
+        let (metrics, clients) = opened
+            .into_iter()
+            .partition(|opened| opened.role == Role::Metrics);
+        let runtime = self.runtime;
+        Listeners {
+            clients,
+            metrics,
+            peers: PeerListeners { sockets, runtime },
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Starts the member: as a founder of a new cluster, as a new member of an existing one, or again
-//! from its data directory.
+//! from its data directory, which it may have to repair first.
 
 use crate::config::{Bootstrap, ClusterState, ServerConfig};
 use crate::{discovery, log};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +12,12 @@ use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::members::{self, Members};
 use tenet_datadir::NewCluster;
+use tenet_disk::Roots;
 use tenet_member::Founder;
-use tenet_node::{Authenticator, Node, Options, PeerTls};
+use tenet_member::repair::Founding;
+use tenet_node::{
+    Admission, Authenticator, Cleared, Desk, Node, Options, PeerTls, RepairSettings, Repairs,
+};
 use tenet_peer::Client;
 use tenet_state::bootstrap_member_id;
 
@@ -26,7 +31,10 @@ pub(crate) struct Started {
     pub remotes: PeerUrls,
 }
 
-/// Starts the member.
+/// Time for a peer to change the members or to prepare its state.
+const REPAIR_PATIENCE: Duration = Duration::from_secs(120);
+
+/// Starts the member, after any repair that it needs. `desk` answers for it until then.
 ///
 /// # Errors
 /// The log entries of a failed start.
@@ -34,29 +42,37 @@ pub(crate) async fn start(
     config: &ServerConfig,
     tls: &PeerTls,
     authenticator: Authenticator,
+    desk: &Desk,
 ) -> Result<Started, Vec<Entry>> {
     let failed = |error: String| config.start_failure(&error);
-    let initialized = is_initialized(config)?;
-    let mut options = options(config, authenticator);
-    let (mut founders, mut remotes) = (Vec::new(), Vec::new());
+    let restarting = options(config, authenticator);
+    let (mut options, mut founders, mut remotes) = (restarting.clone(), Vec::new(), Vec::new());
     let patience = Duration::from_secs(1) + config.election_timeout();
     let client = |timeout| Client::new(patience, timeout, Some(tls.client.clone()));
-    if !initialized {
-        let bootstrap = config.bootstrap()?;
-        let client = client(patience);
-        if config.initial_cluster_state == ClusterState::Existing {
-            remotes = join(config, bootstrap, &client, &mut options).await?;
-        } else {
-            founders = found(config, bootstrap, &client, &mut options).await?;
+    let clients = (client(patience / 2), client(REPAIR_PATIENCE));
+    let mut opened = None;
+    match admission(config, &restarting, desk, clients)
+        .run()
+        .await
+        .map_err(failed)?
+    {
+        Cleared::Restart(locked) => opened = Some(*locked),
+        Cleared::Join(joined) => (options.joins, remotes) = (Some(joined.identity), joined.members),
+        Cleared::New if config.initial_cluster_state == ClusterState::Existing => {
+            remotes = join(config, config.bootstrap()?, &client(patience), &mut options).await?;
         }
-    } else if config.discovery.is_some() {
+        Cleared::New => founders = found(config, config.bootstrap()?, &mut options).await?,
+    }
+    let initialized = opened.is_some();
+    if initialized && config.discovery.is_some() {
         let text = "discovery token is ignored since cluster already initialized; valid logs are \
                     found";
         let entry = Entry::new(Level::Warn, text);
         log::write(&entry.with("wal-dir", wal_dir(config).display().to_string()));
     }
     log::write(&config.start_entry(initialized));
-    let opened = tenet_node::open(&options).map_err(|error| failed(error.to_string()))?;
+    let opened = opened.map_or_else(|| tenet_node::open(&options), Ok);
+    let opened = opened.map_err(|error| failed(error.to_string()))?;
     let (cluster, client) = (opened.identity().cluster, client(2 * patience));
     let checked = tenet_node::check_forced_out(cluster, opened.forced_out(), &client).await;
     checked.map_err(failed)?;
@@ -67,13 +83,94 @@ pub(crate) async fn start(
     }
     if initialized && config.hash_checks.at_start {
         // This happens before the member sends any message to its peers.
-        let checked = tenet_node::check_at_start(&node, &client).await;
+        let checked = tenet_node::check_at_start(&node, &client, &desk.repairs).await;
         checked.map_err(failed)?;
     }
     Ok(Started {
         node,
         founders,
         remotes,
+    })
+}
+
+/// What the flags say about the cluster of a member. If they are invalid, that is reported once it is
+/// known that they matter.
+fn admission<'a>(
+    config: &ServerConfig,
+    options: &'a Options,
+    desk: &'a Desk,
+    (quick, patient): (Client, Client),
+) -> Admission<'a> {
+    let (advertised, joining) = (&config.initial_advertise_peer_urls, &config.joining);
+    let (members, token) = match &config.discovery {
+        Some(service) => (
+            [(config.name.clone(), advertised.clone())].into(),
+            &service.token,
+        ),
+        None => (
+            members::parse(&config.initial_cluster).unwrap_or_default(),
+            &config.initial_cluster_token,
+        ),
+    };
+    let initial = initial_cluster(members);
+    let (own, others): (Vec<_>, Vec<_>) = initial.iter().partition(|one| one.name == config.name);
+    let joins = !joining.urls.is_empty();
+    let may_found = config.initial_cluster_state == ClusterState::New
+        && (joining.has_initial_cluster || !joins);
+    let cluster = NewCluster::new(initial.clone(), &config.name, token).ok();
+    let own = own.iter().map(|founder| founder.peer_urls.clone());
+    // A sole founder may have been joined by others since, unless no other machine can reach it.
+    let is_reachable = advertised
+        .iter()
+        .any(|url| !url.is_unix() && !is_loopback(url));
+    Admission {
+        options,
+        desk,
+        quick,
+        patient,
+        listens_first: is_reachable || !others.is_empty() || config.discovery.is_some(),
+        seeds: others
+            .iter()
+            .flat_map(|one| one.peer_urls.clone())
+            .chain(texts(&joining.urls))
+            .collect(),
+        spellings: [members::sorted_texts(advertised)]
+            .into_iter()
+            .chain(own)
+            .collect(),
+        founding: cluster.filter(|_| may_found).map(|cluster| Founding {
+            identity: cluster.identity(),
+            ids: with_ids(&initial, token)
+                .into_iter()
+                .map(|(id, _)| id)
+                .collect(),
+        }),
+        joins,
+        token: joining.token.clone(),
+    }
+}
+
+fn is_loopback(url: &Url) -> bool {
+    let is_address = |address: SocketAddr| address.ip().is_loopback();
+    url.host.starts_with("localhost:") || url.host.parse().is_ok_and(is_address)
+}
+
+/// What a process knows about its repairs before it has looked at its data.
+pub(crate) fn repairs(config: &ServerConfig) -> Arc<Repairs> {
+    let clients = &config.client_tls;
+    Repairs::new(RepairSettings {
+        name: config.name.clone(),
+        peer_urls: members::sorted_texts(&config.initial_advertise_peer_urls),
+        has_peer_urls: config.joining.has_peer_urls,
+        roots: Roots {
+            data_dir: config.data_dir.clone(),
+            wal_dir: config.wal_dir.clone(),
+        },
+        is_on: config.joining.repairs,
+        learners_max: config.learners_max,
+        checks_peers: config.peer_tls.has_authority()
+            && config.listen_peer_urls.iter().all(Url::is_tls),
+        checks_clients: clients.has_authority() || clients.client_cert_auth,
     })
 }
 
@@ -96,7 +193,6 @@ async fn join(
 async fn found(
     config: &ServerConfig,
     bootstrap: Bootstrap,
-    client: &Client,
     options: &mut Options,
 ) -> Result<PeerUrls, Vec<Entry>> {
     let failed = |error: String| config.start_failure(&error);
@@ -105,8 +201,6 @@ async fn found(
     let mut founders = with_ids(&initial, token);
     let cluster = NewCluster::new(initial.clone(), &config.name, token);
     let own = cluster.map_err(|error| failed(error.to_string()))?;
-    let checked = tenet_node::check_founder(own.identity(), &config.name, &founders, client).await;
-    checked.map_err(failed)?;
     if let Some(service) = &config.discovery {
         let urls = &config.initial_advertise_peer_urls;
         let found = discovery::join(service, own.identity().member, &config.name, urls).await?;
@@ -137,13 +231,10 @@ fn with_ids(founders: &[Founder], token: &str) -> PeerUrls {
     founders.iter().map(with_id).collect()
 }
 
-/// Whether a member has run in the data directory. Then flags about the bootstrap are ignored.
-///
-/// # Errors
-/// The log entries of a failed start, if the directory has data but no log.
-pub(crate) fn is_initialized(config: &ServerConfig) -> Result<bool, Vec<Entry>> {
-    tenet_datadir::is_initialized(&config.data_dir, config.wal_dir.as_deref())
-        .map_err(|error| config.start_failure(&error.to_string()))
+/// Whether a member has run in the data directory. Then flags about the bootstrap are ignored. The start
+/// finds out what is wrong with a directory that has only some of its parts.
+pub(crate) fn is_initialized(config: &ServerConfig) -> bool {
+    tenet_datadir::is_initialized(&config.data_dir, config.wal_dir.as_deref()).unwrap_or(true)
 }
 
 fn wal_dir(config: &ServerConfig) -> PathBuf {
@@ -162,6 +253,9 @@ fn options(config: &ServerConfig, authenticator: Authenticator) -> Options {
         initial_cluster_token: config.initial_cluster_token.clone(),
         joins: None,
         force_new_cluster: config.force_new_cluster,
+        repairs: config.joining.repairs,
+        scrub_pause_ms: config.scrub_interval.as_millis() as u64,
+        learner_reads: config.joining.learner_reads,
         strict_reconfiguration: config.strict_reconfig_check,
         snapshot_count: config.snapshot_count,
         auto_compaction: config.auto_compaction,

@@ -20,6 +20,7 @@ const START_FAILED: &str = "discovery failed";
 /// argument may be `gateway` or `grpc-proxy` instead.
 pub fn main(args: Vec<String>, called_as: &str) -> ExitCode {
     init::keep_pages_small();
+    init::keep_name(called_as);
     if let Some(command) = proxies::find(&args) {
         return proxies::main(command, &args[1..], called_as);
     }
@@ -35,6 +36,11 @@ pub fn main(args: Vec<String>, called_as: &str) -> ExitCode {
     match run_on_threads(&config, shows_banner) {
         Ok(Ending::Signal(signal)) => init::end_by(signal),
         Ok(Ending::Removed) => {}
+        Ok(Ending::Restart) => {
+            let error = format!("failed to restart for a repair: {}", init::restart());
+            log::write(&Entry::new(Level::Fatal, START_FAILED).with("error", error));
+            return ExitCode::FAILURE;
+        }
         Err(entries) => {
             entries.iter().for_each(log::write);
             return ExitCode::FAILURE;
@@ -77,7 +83,7 @@ fn run_on_threads(config: &ServerConfig, shows_banner: bool) -> Result<Ending, V
     ended
 }
 
-/// Serves until a signal arrives or the member is removed from its cluster.
+/// Serves until a signal arrives, or the member is removed from its cluster or has to be repaired.
 async fn run(
     config: &ServerConfig,
     peer_runtime: &Handle,
@@ -94,8 +100,13 @@ async fn run(
         // Before the index is loaded, which is most of the memory.
         tenet_heap::start();
     }
-    let mut running = Running::start(config, listeners).await?;
-    let ending = match running.ready(&mut signals).await? {
+    let mut running = tokio::select! {
+        biased;
+        started = Running::start(config, listeners) => started?,
+        // A start may wait for its peers without end. Any step of it can be cut short.
+        signal = signals.next() => return Ok(Ending::Signal(signal)),
+    };
+    let ending = match running.ready(&mut signals).await {
         Some(ending) => ending,
         None => {
             let addresses = running.serve();
@@ -106,7 +117,12 @@ async fn run(
         }
     };
     running.stop(&ending).await;
-    Ok(ending)
+    tokio::select! {
+        biased;
+        // A restart would forget a signal that came meanwhile.
+        signal = signals.next(), if matches!(ending, Ending::Restart) => Ok(Ending::Signal(signal)),
+        () = std::future::ready(()) => Ok(ending),
+    }
 }
 
 #[allow(clippy::print_stdout)] // The banner is for the terminal.

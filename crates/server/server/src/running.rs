@@ -16,7 +16,7 @@ use tenet_api::{Audit, Front, Options, Tracer};
 use tenet_base::limits;
 use tenet_cli::log::{Entry, Level};
 use tenet_node::{
-    AuthOptions, Authenticator, Node, PeerSettings, PeerTls, Peers, compact_when_due,
+    AuthOptions, Authenticator, Desk, Node, PeerSettings, PeerTls, Peers, Repairs, compact_when_due,
 };
 use tenet_tls::ServerTls;
 use tenet_transport::{
@@ -41,6 +41,8 @@ pub(crate) enum Ending {
     Signal(Received),
     /// The member was removed from its cluster.
     Removed,
+    /// The process has to start again, to repair its member.
+    Restart,
 }
 
 /// The running server.
@@ -48,6 +50,7 @@ pub(crate) struct Running<'a> {
     config: &'a ServerConfig,
     node: Node,
     peers: Arc<Peers>,
+    repairs: Arc<Repairs>,
     serving: Serving<Node>,
     /// The listeners for clients, until they are served.
     clients: Option<Vec<Opened>>,
@@ -72,10 +75,17 @@ impl<'a> Running<'a> {
         let client_tls =
             security::for_clients(config).map_err(|error| failed(error.to_string()))?;
         let authenticator = Authenticator::new(&auth_options(config)).map_err(failed)?;
-        let started = member::start(config, &peer_tls, authenticator).await?;
+        let repairs = member::repairs(config);
+        let desk = Desk::new(repairs.clone());
+        let lent = listeners.lend(&desk, peer_tls.server.as_ref(), client_tls.as_ref());
+        let started = Box::pin(member::start(config, &peer_tls, authenticator, &desk)).await;
+        // After a failure too: a listener removes its Unix socket when it is dropped.
+        let listeners = lent.take_back().await;
+        let started = started?;
         let node = started.node.clone();
-        let settings = peer_settings(config, started, peer_tls);
+        let settings = peer_settings(config, started, peer_tls, repairs.clone());
         let peers = start_peers(config, &node, settings, listeners.peers).map_err(failed)?;
+        desk.hand_over(peers.server(false));
         log_member(config, &node);
         let (audit, audit_log) = open_audit(config).map_err(failed)?.unzip();
         let spans = config.tracing.as_ref().map(Spans::open).transpose();
@@ -97,6 +107,7 @@ impl<'a> Running<'a> {
             config,
             node,
             peers,
+            repairs,
             serving,
             clients: Some(listeners.clients),
             audit_log,
@@ -107,14 +118,9 @@ impl<'a> Running<'a> {
 
     /// Waits until the member has joined its cluster and applied the log. Returns early if the
     /// server has to stop before.
-    ///
-    /// # Errors
-    /// The log entries of a failed start, if the cluster rejects the member.
-    pub(crate) async fn ready(
-        &mut self,
-        signals: &mut Signals,
-    ) -> Result<Option<Ending>, Vec<Entry>> {
-        let mut rejected = pin!(self.peers.admit_newcomer(&self.config.name));
+    pub(crate) async fn ready(&mut self, signals: &mut Signals) -> Option<Ending> {
+        let peers = self.peers.clone();
+        tokio::spawn(async move { peers.admit_newcomer().await });
         let mut is_waiting = pin!(async {
             tokio::select! {
                 () = self.peers.held_back() => {}
@@ -123,16 +129,17 @@ impl<'a> Running<'a> {
         });
         loop {
             tokio::select! {
-                () = self.node.ready() => return Ok(None),
+                biased;
+                () = self.repairs.restart_wanted() => return Some(Ending::Restart),
+                () = self.node.ready() => return None,
                 // Serve clients already: health checks and status report the reason, and a survivor
                 // of a lost quorum has the data for serializable reads and a snapshot.
                 () = &mut is_waiting, if self.clients.is_some() => {
                     let clients = self.clients.take().unwrap_or_default();
                     self.addresses = listeners::serve_clients(&self.serving, clients);
                 }
-                error = &mut rejected => return Err(self.config.start_failure(&error)),
-                () = self.peers.removed() => return Ok(Some(Ending::Removed)),
-                signal = signals.next() => return Ok(Some(Ending::Signal(signal))),
+                () = self.peers.removed() => return Some(Ending::Removed),
+                signal = signals.next() => return Some(Ending::Signal(signal)),
             }
         }
     }
@@ -165,6 +172,7 @@ impl<'a> Running<'a> {
         tokio::select! {
             signal = signals.next() => Ending::Signal(signal),
             () = self.peers.removed() => Ending::Removed,
+            () = self.repairs.restart_wanted() => Ending::Restart,
         }
     }
 
@@ -181,6 +189,7 @@ impl<'a> Running<'a> {
                 let text = "data-dir used by this member must be removed";
                 log::write(&Entry::new(Level::Warn, text));
             }
+            Ending::Restart => {}
         }
         log::write(&self.about("closing etcd server"));
         let transfer = Duration::from_millis(LEADERSHIP_TRANSFER_MS);
@@ -230,7 +239,12 @@ fn start_peers(
     Ok(peers)
 }
 
-fn peer_settings(config: &ServerConfig, started: Started, tls: PeerTls) -> PeerSettings {
+fn peer_settings(
+    config: &ServerConfig,
+    started: Started,
+    tls: PeerTls,
+    repairs: Arc<Repairs>,
+) -> PeerSettings {
     let ticks = (config.election_timeout_ms / config.heartbeat_ms.max(1)) as u32;
     let alone = started.node.views().load().cluster.members.len() == 1;
     let hurries = config.initial_election_tick_advance && !alone;
@@ -244,6 +258,7 @@ fn peer_settings(config: &ServerConfig, started: Started, tls: PeerTls) -> PeerS
         tls,
         hash_checks: config.hash_checks,
         health: metrics::health(config),
+        repairs,
     }
 }
 
@@ -367,9 +382,12 @@ mod tests {
         let listeners = Listeners::open(config, peer_runtime.handle()).unwrap();
         let tls = security::for_peers(config).unwrap();
         let authenticator = Authenticator::new(&auth_options(config)).unwrap();
-        let started = member::start(config, &tls, authenticator).await.unwrap();
+        let desk = Desk::new(member::repairs(config));
+        let started = Box::pin(member::start(config, &tls, authenticator, &desk))
+            .await
+            .unwrap();
         let node = started.node.clone();
-        let settings = peer_settings(config, started, tls);
+        let settings = peer_settings(config, started, tls, desk.repairs.clone());
         let peers = start_peers(config, &node, settings, listeners.peers).unwrap();
         node.take_part();
         Member { node, peers }

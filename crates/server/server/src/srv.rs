@@ -28,7 +28,7 @@ pub(crate) async fn discover(config: &ServerConfig) -> Result<Option<ServerConfi
     let Some(domain) = config.discovery_srv.as_ref() else {
         return Ok(None);
     };
-    if is_initialized(config)? {
+    if is_initialized(config) {
         return Ok(None);
     }
     let settings = Settings::of_system();

@@ -5,12 +5,14 @@
 //! of a server could. All results are kept for the checks.
 
 mod calls;
+mod repairs;
 
 use crate::disk::{SECTOR_BYTES, SimDisk};
 pub use crate::sent_state::SentState;
 use bytes::Bytes;
 pub use calls::pull_whole;
 use calls::{Resumed, Writing};
+pub use repairs::Needs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::Wake;
@@ -19,13 +21,14 @@ use tenet_base::disk::{
 };
 use tenet_base::memory_drafts::MemoryDrafts;
 use tenet_base::{LeaseId, MemberId, Revision, Rng, Term};
+use tenet_member::repair::files::Part;
 use tenet_member::{
     Applier, ApplyInput, ApplyOutputs, BootError, Booted, Budget, Change, CompletedJob, Consensus,
     Frontend, Input, Keeper, KeeperInput, KeeperOutputs, Lessor, LogInput, LogOutputs, LogWriter,
     Notice, Options, Outcome, Outputs, Receiver, Remaining, TakeInError, Waiter, WatchHub, boot,
 };
 use tenet_proto::ApiError;
-use tenet_proto::raftpb::{ConfChange, Message, Snapshot, SnapshotMetadata};
+use tenet_proto::raftpb::{ConfChange, Message};
 use tenet_state::{Export, Response, State, Version};
 use tenet_store::Damage;
 
@@ -191,6 +194,7 @@ pub struct SimMember {
     /// Why the member has exited, if it has.
     ended: Option<String>,
     stuck: Option<String>,
+    needs: Needs,
     /// Whether it does not vote before [`SimMember::take_part`].
     is_newcomer: bool,
 }
@@ -278,6 +282,7 @@ impl SimMember {
             resumed: Resumed::default(),
             ended: None,
             stuck: None,
+            needs: Needs::default(),
             is_newcomer,
         }
     }
@@ -381,21 +386,15 @@ impl SimMember {
     }
 
     /// Takes the snapshots for other members, with their content.
-    ///
-    /// # Panics
-    /// If one cannot be encoded.
     pub fn take_snapshots(&mut self) -> Vec<(Message, SentState)> {
         let exports = std::mem::take(&mut *self.exports.lock().expect("no holder panics"));
-        let states = exports.into_iter().map(|(mut message, export)| {
-            message.snapshot = Some(Box::new(Snapshot {
-                metadata: Some(SnapshotMetadata {
-                    conf_state: Some(export.conf_state.clone()),
-                    index: export.applied.0.get(),
-                    term: export.applied.1.get(),
-                }),
-                ..Snapshot::default()
-            }));
-            (message, SentState::of(*export))
+        let states = exports.into_iter().filter_map(|(mut message, export)| {
+            let Some((snapshot, state)) = repairs::snapshot_of(*export) else {
+                self.snapshot_sent(MemberId(message.to), false);
+                return None;
+            };
+            message.snapshot = Some(Box::new(snapshot));
+            Some((message, state))
         });
         states.collect()
     }
@@ -566,6 +565,9 @@ impl SimMember {
         for (waiter, result) in out.answers.drain(..) {
             waiter.complete(result);
         }
+        if let Some(reason) = out.forgot.take() {
+            self.needs.part = Some((Part::Member, reason));
+        }
         self.throttled.0 += out.delayed;
         let applies = out.take_applies();
         self.to_log
@@ -617,6 +619,12 @@ impl SimMember {
         if let Some(why) = out.stuck {
             self.stuck = Some(why.to_string());
         }
+        self.needs.values.extend(out.fetch);
+        if let Some(reason) = out.rebuild {
+            self.needs
+                .part
+                .get_or_insert((Part::Store, reason.to_owned()));
+        }
         let installed = |input: &&Input<Client>| matches!(input, Input::Installed(_));
         self.installed += out.inputs.iter().filter(installed).count() as u64;
         self.to_consensus.extend(out.inputs);
@@ -667,7 +675,9 @@ impl SimMember {
 
     /// Why the applier is stuck, if it is.
     pub fn stuck(&self) -> Option<&str> {
-        self.stuck.as_deref()
+        self.stuck
+            .as_deref()
+            .filter(|_| self.frontend.progress().is_stuck())
     }
 
     /// Numbers of completed flushes and rewrites.

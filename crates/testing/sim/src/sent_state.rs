@@ -19,24 +19,24 @@ pub struct SentState {
 
 impl SentState {
     /// Encodes a state. The form alternates with the applied index, so that both are used.
-    ///
-    /// # Panics
-    /// If it cannot be encoded.
-    pub(crate) fn of(export: Export) -> Self {
+    /// `None` if a value cannot be read.
+    pub(crate) fn of(export: Export) -> Option<Self> {
         if export.applied.0.get().is_multiple_of(2) {
             return SentState::gather(Form::Entries, EntryStream::new(export));
         }
-        let file = SnapshotFile::plan(export).expect("it fits into the format");
-        SentState::gather(Form::File, file)
+        SentState::gather(Form::File, SnapshotFile::plan(export).ok()?)
     }
 
-    fn gather(form: Form, pieces: impl Iterator<Item = Result<Bytes, SnapshotError>>) -> Self {
+    fn gather(
+        form: Form,
+        pieces: impl Iterator<Item = Result<Bytes, SnapshotError>>,
+    ) -> Option<Self> {
         let mut bytes = BytesMut::new();
         for piece in pieces {
-            bytes.extend_from_slice(&piece.expect("all values can be read"));
+            bytes.extend_from_slice(&piece.ok()?);
         }
         let bytes = bytes.freeze();
-        SentState { form, bytes }
+        Some(SentState { form, bytes })
     }
 
     /// Decodes the state of a snapshot with the metadata `snapshot`.

@@ -6,8 +6,13 @@ use tenet_proto::etcdserverpb::{
     MemberUpdateRequest, MemberUpdateResponse,
 };
 
+use tenet_proto::tenetpb::{
+    JoinTokenRequest, JoinTokenResponse, ReplaceMemberRequest, ReplaceMemberResponse,
+};
+
 use crate::call::call;
 use crate::services::cluster_client::ClusterClient;
+use crate::services::overview_client::OverviewClient;
 use crate::{Client, Error};
 
 #[allow(clippy::missing_errors_doc)]
@@ -52,6 +57,27 @@ impl Client {
     ) -> Result<MemberPromoteResponse, Error> {
         let name = "/etcdserverpb.Cluster/MemberPromote";
         call!(self, name, Write, ClusterClient::member_promote, request)
+    }
+
+    /// Gets a token with which a new member may join. Only Tenet has this call.
+    pub async fn join_token(&self) -> Result<JoinTokenResponse, Error> {
+        let name = "/tenetpb.Overview/JoinToken";
+        call!(
+            self,
+            name,
+            Read,
+            OverviewClient::join_token,
+            JoinTokenRequest {}
+        )
+    }
+
+    /// Replaces a member whose machine is gone. Only Tenet has this call.
+    pub async fn member_replace(
+        &self,
+        request: ReplaceMemberRequest,
+    ) -> Result<ReplaceMemberResponse, Error> {
+        let name = "/tenetpb.Overview/ReplaceMember";
+        call!(self, name, Write, OverviewClient::replace_member, request)
     }
 
     /// Replaces the endpoints by the client URLs of all members that are started, without learners.

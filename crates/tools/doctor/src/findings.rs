@@ -82,7 +82,11 @@ pub fn findings(cluster: &Cluster) -> Vec<Finding> {
         cluster.alarm(AlarmType::try_from(alarm.alarm).ok()?, alarm.member_id)
     }));
     for seen in &cluster.seen {
+        let repairs = crate::repairs::repairs(seen);
+        let is_explained = seen.page.is_out_of_service() && !repairs.is_empty();
+        found.extend(repairs);
         match &seen.status {
+            Err(_) if is_explained => {}
             Err(error) => found.extend(cluster.silent(seen, error)),
             Ok(status) => found.extend(cluster.member(seen, status)),
         }
@@ -121,8 +125,8 @@ pub fn findings_of_endpoints(pages: &[(String, Result<Page, String>)]) -> Vec<Fi
         .unwrap_or_default()
 }
 
-const NO_QUORUM: &str = "Start the members that do not answer. If their data is lost, restore the \
-                         cluster from a snapshot or with --force-new-cluster.";
+const NO_QUORUM: &str = "Start the members that do not answer. If their data is lost, run \
+                         \"tenet recover\" with the others, or restore a snapshot.";
 
 impl Cluster {
     fn has_leader(&self) -> bool {
@@ -201,7 +205,10 @@ impl Cluster {
         let (name, program, id) = (seen.name(), self.program, seen.member.id);
         let mut remedy = "Look at its log, and start it.".to_owned();
         if self.has_leader() {
-            remedy += &format!(" If its data is lost, replace it:\n{program} member remove {id:x}");
+            remedy += &format!(
+                " If its machine is gone, use \"tenet ctl member replace\", or remove it:\n\
+                 {program} member remove {id:x}"
+            );
         }
         finding(
             Weight::Warning,

@@ -5,6 +5,7 @@
 
 mod findings;
 mod page;
+mod repairs;
 
 pub use findings::{Finding, Weight, findings, findings_of_endpoints};
 pub use page::{Page, needed_lines};
@@ -53,6 +54,7 @@ impl Seen {
     #[must_use]
     pub fn role(&self) -> &'static str {
         match &self.status {
+            Err(_) if self.page.is_out_of_service() => "out of service",
             Err(_) => "no answer",
             Ok(_) if self.member.is_learner => "learner",
             Ok(status) if status.leader == self.member.id => "leader",

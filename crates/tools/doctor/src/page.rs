@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket";
 
 /// How the names of all series begin that a finding depends on.
-const NEEDED: [&str; 10] = [
+const NEEDED: [&str; 12] = [
     SYNC,
     "etcd_disk_backend_snapshot_duration_seconds_count",
     "etcd_server_has_leader",
@@ -15,6 +15,8 @@ const NEEDED: [&str; 10] = [
     "os_fd_",
     "process_start_time_seconds",
     "tenet_client_connections_",
+    "tenet_out_of_service",
+    "tenet_repair",
     "tenet_snapshot_age_seconds",
     "tenet_time_seconds",
     "tenet_tls_certificate_days_left",
@@ -84,6 +86,12 @@ impl Page {
         let (_, total) = *buckets.last()?;
         let reached = buckets.iter().find(|(_, count)| *count >= total * 0.99);
         reached.filter(|_| total >= 100.0).map(|(bound, _)| *bound)
+    }
+
+    /// Whether the process runs no member, since it repairs its data or waits for its cluster.
+    #[must_use]
+    pub fn is_out_of_service(&self) -> bool {
+        self.value("tenet_out_of_service").is_some()
     }
 
     /// Seconds since the start of the process.

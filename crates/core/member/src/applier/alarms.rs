@@ -64,9 +64,10 @@ impl Alarms {
         }
     }
 
-    /// Raises CORRUPT if damaged values were found. It stays until an operator disarms it.
+    /// Raises CORRUPT if a sole member has found damaged values. It stays until an operator disarms it.
+    /// The damage of one member among others must not stop their writes.
     pub(super) fn check_damage<W>(&mut self, state: &State, inputs: &mut Vec<Input<W>>) {
-        if state.has_alarm(AlarmType::Corrupt) {
+        if state.has_alarm(AlarmType::Corrupt) || state.member_count() > 1 {
             self.damaged = false;
         } else if self.damaged {
             self.raise(AlarmType::Corrupt, inputs);
@@ -102,6 +103,11 @@ impl Alarms {
             });
             inputs.push(input);
         }
+    }
+
+    /// A request without effect.
+    pub(super) fn no_op<W>(&self) -> Input<W> {
+        self.propose_alarm(AlarmAction::Get, AlarmType::None).1
     }
 
     /// Notes an applied request.

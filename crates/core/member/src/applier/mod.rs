@@ -13,12 +13,13 @@
 mod alarms;
 mod compactions;
 mod effects;
+mod mending;
 mod prefetch;
 mod reads;
 mod schedule;
 
 use crate::apply_messages::{ApplyInput, ApplyOutputs, StopReason};
-use crate::awaited::AwaitedProposals;
+use crate::awaited::{AwaitedProposals, STRANDED_PROPOSAL_MS};
 use crate::budget::Budget;
 use crate::founding::FOUNDING_TERM;
 use crate::identity::RequestIds;
@@ -36,6 +37,7 @@ use alarms::Alarms;
 use bytes::Bytes;
 use compactions::Compactions;
 pub(crate) use effects::Effects;
+use mending::Mending;
 use reads::WaitingReads;
 use schedule::Schedule;
 use std::collections::VecDeque;
@@ -50,6 +52,7 @@ use tenet_proto::raftpb::{
     ConfChange, ConfChangeSingle, ConfChangeV2, ConfState, Entry, EntryType,
 };
 use tenet_state::{Authorized, Fatal, State};
+use tenet_store::Rev;
 
 /// Bytes of committed entries that are being applied at once.
 pub(crate) const APPLY_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -68,6 +71,9 @@ pub(crate) struct ApplierOptions {
     pub(crate) flush_entries: u64,
     /// Timeout of a request.
     pub(crate) request_ms: u64,
+    /// Whether damaged values are fetched from peers.
+    pub(crate) repairs: bool,
+    pub(crate) scrub_pause_ms: u64,
 }
 
 /// The applier actor.
@@ -80,7 +86,7 @@ pub struct Applier<W> {
     backlog: VecDeque<(Entry, Option<Local<W>>)>,
     /// A configuration change was applied and the core has not returned the configuration yet.
     unconfigured: bool,
-    /// The next entry needs a damaged value, so it cannot be applied. Only a snapshot helps.
+    /// The next entry needs a damaged value, so it cannot be applied. Only a copy or a snapshot helps.
     stuck: bool,
     failed: bool,
     /// Bytes of entries applied since the last urgent report to the consensus actor.
@@ -99,6 +105,7 @@ pub struct Applier<W> {
     effects: Effects<W>,
     own_proposals: OwnProposals,
     alarms: Alarms,
+    mending: Mending,
     compactions: Compactions<W>,
     schedule: Schedule,
     budget: Arc<Budget>,
@@ -136,8 +143,9 @@ impl<W: Waiter> Applier<W> {
             effects,
             own_proposals,
             alarms: Alarms::new(options.member, options.ids),
+            mending: Mending::new(options.repairs),
             compactions: Compactions::new(applied),
-            schedule: Schedule::new(options.flush_entries, applied),
+            schedule: Schedule::new(options.flush_entries, applied, options.scrub_pause_ms),
             budget: options.budget,
             installation: Installation::default(),
         }
@@ -151,7 +159,8 @@ impl<W: Waiter> Applier<W> {
                 ApplyInput::Awaited(proposals) => {
                     proposals.into_iter().for_each(|p| self.awaited.add(p));
                 }
-                ApplyInput::Stranded(term) => self.awaited.strand(term),
+                ApplyInput::Stranded(term) => self.awaited.strand(term, STRANDED_PROPOSAL_MS),
+                ApplyInput::Orphaned(term) => self.awaited.strand(term, 0),
                 ApplyInput::Committed(committed) => self.take(committed),
                 ApplyInput::Install(state) => {
                     self.progress.set_installing(true);
@@ -186,7 +195,12 @@ impl<W: Waiter> Applier<W> {
                         self.found_damage(out);
                     }
                 }
+                ApplyInput::LogScrubbed(found) => {
+                    self.schedule
+                        .log_scrubbed(found.rest, self.compactions.now_ms);
+                }
                 ApplyInput::DamageSeen => self.found_damage(out),
+                ApplyInput::Fetched(copies) => self.fetched(copies, out),
                 ApplyInput::Space(report) => self.space(report, out),
                 ApplyInput::Idle => {}
                 ApplyInput::Time(now_ms) => self.time(now_ms, out),
@@ -201,6 +215,9 @@ impl<W: Waiter> Applier<W> {
         {
             self.replace_state(state, out);
             self.apply_backlog(out);
+        }
+        for lost in self.awaited.expire_stranded(self.state.applied().1) {
+            lost.waiter.complete(Err(ApiError::TimeoutDueToLeaderFail));
         }
         self.release_reads();
         self.answer_lease_keys();
@@ -241,7 +258,8 @@ impl<W: Waiter> Applier<W> {
 
     /// Whether the keeper can take a job. A flush needs the configuration of its state.
     fn keeper_is_free(&self) -> bool {
-        !self.state.store().is_busy() && !self.unconfigured && !self.schedule.waits_for_space
+        let is_busy = self.state.store().is_busy() || self.schedule.is_scrubbing_log();
+        !is_busy && !self.unconfigured && !self.schedule.waits_for_space
     }
 
     fn next_job(&mut self) -> Option<StoreJob> {
@@ -297,8 +315,13 @@ impl<W: Waiter> Applier<W> {
         for late in self.awaited.expire(now_ms) {
             late.waiter.complete(Err(ApiError::Timeout));
         }
-        for lost in self.awaited.expire_stranded(self.state.applied().1) {
-            lost.waiter.complete(Err(ApiError::TimeoutDueToLeaderFail));
+        if self.mending.is_look_due(now_ms) {
+            self.mending
+                .look(&mut self.state, &self.progress, now_ms, out);
+        }
+        if self.mending.pushes_log(&self.progress, now_ms) {
+            self.schedule.is_flush_wanted = true;
+            out.inputs.push(self.alarms.no_op());
         }
         self.progress
             .set_store_bytes(self.state.store().file_size().live_bytes);
@@ -331,7 +354,29 @@ impl<W: Waiter> Applier<W> {
 
     fn found_damage(&mut self, out: &mut ApplyOutputs<W>) {
         self.alarms.damaged = true;
+        self.look_for_damage(out);
+    }
+
+    fn look_for_damage(&mut self, out: &mut ApplyOutputs<W>) {
         self.alarms.check_damage(&self.state, &mut out.inputs);
+        let now_ms = self.compactions.now_ms;
+        self.mending
+            .look(&mut self.state, &self.progress, now_ms, out);
+    }
+
+    /// Takes copies of damaged values, and tries again the entry that one of them has held up.
+    fn fetched(&mut self, copies: Option<Vec<(Rev, Bytes)>>, out: &mut ApplyOutputs<W>) {
+        let mended = self
+            .mending
+            .take(copies, &self.state, self.compactions.now_ms);
+        self.progress.add_fetched_values(mended);
+        out.mended += mended;
+        if mended > 0 && std::mem::take(&mut self.stuck) {
+            self.state.forget_unreadable();
+            self.progress.set_stuck(false);
+            out.inputs.push(Input::Unstuck);
+        }
+        self.look_for_damage(out);
     }
 
     fn take(&mut self, committed: Committed<W>) {

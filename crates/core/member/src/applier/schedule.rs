@@ -13,14 +13,11 @@ use tenet_state::State;
 
 /// Bytes that the scrub reads from the medium per second.
 const STORE_SCRUB_BYTES_PER_SECOND: u64 = 4 * 1024 * 1024;
-/// Time from the end of one scrub of all files to the start of the next.
-const STORE_SCRUB_PAUSE_MS: u64 = 3_600_000;
-
 /// Bytes of a flush for which one rewrite may go before the next: half of what a rewrite can free.
 const FLUSHED_BYTES_PER_REWRITE: u64 = STORE_REWRITE_BYTES_MAX / 2;
 /// A flush is overdue when so much more was logged than made it due.
 const OVERDUE_BYTES: u64 = 3 * STORE_FLUSH_BYTES;
-/// Time from the start of a member to its first scrub.
+/// Time from the start of a member to its first scrub, unless the pause between two is shorter.
 const FIRST_SCRUB_MS: u64 = 60_000;
 /// Time between two steps of the scrub.
 const SCRUB_STEP_MS: u64 = STORE_SCRUB_STEP_BYTES as u64 * 1_000 / STORE_SCRUB_BYTES_PER_SECOND;
@@ -44,11 +41,24 @@ pub(super) struct Schedule {
     /// Rewrites that may still go before the next flush.
     rewrites_ahead: u64,
     next_scrub_ms: u64,
+    scrub_pause_ms: u64,
+    log_scrub: LogScrub,
+    /// The log can lose a damaged segment only after a flush.
+    pub(super) is_flush_wanted: bool,
+}
+
+/// The scrub of the log, which follows that of the store.
+#[derive(Clone, Copy, Debug)]
+enum LogScrub {
+    Idle,
+    Due(tenet_wal::Scrub),
+    /// The keeper has a step.
+    Running,
 }
 
 impl Schedule {
     /// For a store that has everything through `flushed`.
-    pub(super) fn new(flush_entries: u64, flushed: Index) -> Self {
+    pub(super) fn new(flush_entries: u64, flushed: Index, scrub_pause_ms: u64) -> Self {
         let nothing = Unflushed {
             after: flushed,
             log_bytes: 0,
@@ -59,7 +69,10 @@ impl Schedule {
             covered: nothing,
             waits_for_space: false,
             rewrites_ahead: 0,
-            next_scrub_ms: FIRST_SCRUB_MS,
+            next_scrub_ms: FIRST_SCRUB_MS.min(scrub_pause_ms),
+            scrub_pause_ms,
+            log_scrub: LogScrub::Idle,
+            is_flush_wanted: false,
         }
     }
 
@@ -122,17 +135,36 @@ impl Schedule {
     }
 
     fn scrub(&mut self, state: &mut State, now_ms: u64) -> Option<StoreJob> {
-        if now_ms < self.next_scrub_ms || !state.store().has_durable() {
+        if now_ms < self.next_scrub_ms {
             return None;
         }
-        let step = StoreJob::scrub(state);
         // Missed steps are not caught up: the disk was busy with other work.
-        let from_ms = self.next_scrub_ms.max(now_ms - 4 * SCRUB_STEP_MS);
-        self.next_scrub_ms = match step {
-            Some(_) => from_ms + SCRUB_STEP_MS,
-            None => now_ms + STORE_SCRUB_PAUSE_MS,
+        self.next_scrub_ms = self
+            .next_scrub_ms
+            .max(now_ms.saturating_sub(4 * SCRUB_STEP_MS))
+            + SCRUB_STEP_MS;
+        let log_scrub = match self.log_scrub {
+            LogScrub::Due(rest) => rest,
+            _ => match StoreJob::scrub(state) {
+                Some(step) => return Some(step),
+                None => tenet_wal::Scrub::default(),
+            },
         };
-        step
+        self.log_scrub = LogScrub::Running;
+        Some(StoreJob::scrub_log(log_scrub))
+    }
+
+    /// Whether the keeper has a step of the scrub of the log.
+    pub(super) fn is_scrubbing_log(&self) -> bool {
+        matches!(self.log_scrub, LogScrub::Running)
+    }
+
+    /// A step of the scrub of the log has ended; `rest` is `None` at the end of the pass.
+    pub(super) fn log_scrubbed(&mut self, rest: Option<tenet_wal::Scrub>, now_ms: u64) {
+        self.log_scrub = rest.map_or(LogScrub::Idle, LogScrub::Due);
+        if rest.is_none() {
+            self.next_scrub_ms = now_ms.saturating_add(self.scrub_pause_ms);
+        }
     }
 
     /// Whether a flush is due. One whose index or tables a rewrite waits for is due at once.
@@ -146,10 +178,12 @@ impl Schedule {
         // that keeps its value.
         log_bytes.max(unflushed_record_bytes(state) / 2) >= flush_bytes(state)
             || (entries >= self.flush_entries && log_bytes >= state.tables_bytes())
+            || (entries > 0 && self.is_flush_wanted)
             || waited_for
     }
 
     fn flush(&mut self, state: &mut State, with_index: bool) -> StoreJob {
+        self.is_flush_wanted = false;
         self.covered = self.unflushed;
         self.unflushed = Unflushed {
             after: state.applied().0,

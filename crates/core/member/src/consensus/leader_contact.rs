@@ -17,6 +17,8 @@ pub(super) struct LeaderContact {
     doubt_ticks: u64,
     /// A message to it has failed since.
     is_unreachable: bool,
+    /// Its process is gone.
+    pub(super) is_gone: bool,
 }
 
 impl LeaderContact {
@@ -27,6 +29,7 @@ impl LeaderContact {
             // One tick passes between any two heartbeats.
             doubt_ticks: (election_ticks / 3).max(2),
             is_unreachable: false,
+            is_gone: false,
         }
     }
 
@@ -35,6 +38,7 @@ impl LeaderContact {
     pub(super) fn heard(&mut self, term: Term) -> bool {
         let is_successor = term > self.term && self.is_silent();
         (self.term, self.silent_ticks, self.is_unreachable) = (term, 0, false);
+        self.is_gone = false;
         is_successor
     }
 
@@ -51,6 +55,6 @@ impl LeaderContact {
     }
 
     fn is_silent(&self) -> bool {
-        self.silent_ticks >= self.doubt_ticks
+        self.is_gone || self.silent_ticks >= self.doubt_ticks
     }
 }

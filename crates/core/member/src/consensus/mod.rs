@@ -18,6 +18,7 @@
 mod acks;
 mod appends;
 mod catching_up;
+mod failover;
 mod held_commits;
 mod leader_contact;
 mod proposals;
@@ -35,16 +36,19 @@ use crate::messages::{Committed, Input, Notice, Outputs, Witness};
 use crate::progress::Progress;
 use crate::proposal::Proposal;
 use crate::reads::ReadRounds;
+use crate::repair::{LogStanding, Promises};
 use crate::waiter::{Outcome, Waiter};
 use acks::Acks;
 use appends::Appends;
 use bytes::Bytes;
 use catching_up::CatchingUp;
+use failover::Failover;
 use held_commits::HeldCommits;
 use leader_contact::LeaderContact;
 use proposals::Proposals;
 use std::sync::Arc;
 use store_lag::StoreLag;
+use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, LeaseId, MemberId, limits};
 use tenet_proto::ApiError;
 use tenet_proto::raftpb::{ConfState, Entry, EntryType, Message, MessageType};
@@ -74,6 +78,8 @@ pub(crate) struct ConsensusOptions {
     pub(crate) read_id_seed: u64,
     /// A sole voter campaigns at once.
     pub(crate) eager: bool,
+    /// Whether the core runs a pre-vote before an election.
+    pub(crate) pre_vote: bool,
     pub(crate) lag: LagLimits,
 }
 
@@ -101,6 +107,12 @@ pub struct Consensus<W> {
     /// Timeout of a request.
     request_ticks: u64,
     tick: u64,
+    tick_us: u64,
+    pre_vote: bool,
+    /// The leader whose process was reported gone in this batch, and the turns that follow.
+    gone_leader: Option<MemberId>,
+    failover: Option<Failover>,
+    promises: Promises,
     proposals: Proposals<W>,
     store_lag: StoreLag<W>,
     contact: LeaderContact,
@@ -143,6 +155,11 @@ impl<W: Waiter> Consensus<W> {
             progress,
             request_ticks: options.request_ticks,
             tick: 0,
+            tick_us: 1_000 * options.tick_ms,
+            pre_vote: options.pre_vote,
+            gone_leader: None,
+            failover: None,
+            promises: Promises::default(),
             proposals: Proposals::new(),
             store_lag: StoreLag::new(options.lag, options.tick_ms),
             transfers: Vec::new(),
@@ -181,6 +198,7 @@ impl<W: Waiter> Consensus<W> {
             return;
         }
         self.campaign_alone();
+        self.fail_over();
         if self.raft.role() == Role::Leader {
             self.heard_leader(out);
         }
@@ -195,6 +213,11 @@ impl<W: Waiter> Consensus<W> {
         // drops what they have needed.
         if self.applied > applied_before || self.tick > tick_before {
             self.forget_applied(out);
+        }
+        if self.tick > tick_before {
+            self.promises.update(&self.raft);
+            self.promises
+                .pass_on(self.tick, &mut out.messages[messages_before..]);
         }
         let is_overfull = self.is_overfull();
         let is_dropped = |message: &mut Message| !self.acks.admit(message, is_overfull);
@@ -215,9 +238,46 @@ impl<W: Waiter> Consensus<W> {
         }
     }
 
-    /// When the actor needs the next [`Input::Time`], if it holds a commit back.
+    /// When the actor needs the next [`Input::Time`], if it holds a commit back or awaits its turn at an
+    /// election.
     pub fn resumes_us(&self) -> Option<u64> {
-        self.held_commits.deadline()
+        let turn_us = self.failover.as_ref().map(|failover| failover.turn_us);
+        self.held_commits
+            .deadline()
+            .into_iter()
+            .chain(turn_us)
+            .min()
+    }
+
+    fn on_gone(&mut self, member: MemberId, out: &mut Outputs<W>) {
+        if self.pre_vote && self.raft.role() == Role::Follower && self.raft.leader() == member {
+            self.raft.forget_leader();
+            self.contact.is_gone = true;
+            self.gone_leader = Some(member);
+            out.notices.push(Notice::LeaderGone(member));
+        }
+    }
+
+    /// Runs at the end of a batch, since that has the time.
+    fn fail_over(&mut self) {
+        let now_us = self.now_us.unwrap_or(self.tick * self.tick_us);
+        if let Some(leader) = self.gone_leader.take() {
+            self.failover = Failover::begin(&self.raft, leader, now_us, self.tick_us);
+        }
+        self.failover
+            .take_if(|turns| turns.go_on(&mut self.raft, now_us));
+    }
+
+    /// How far the log goes, and what this member knows of the others' logs.
+    pub fn standing(&mut self) -> LogStanding {
+        self.promises.update(&self.raft);
+        let (log, index) = (self.raft.log(), self.progress.durable());
+        let index = index.min(log.last_index());
+        LogStanding {
+            term: self.raft.term(),
+            last: (log.term(index).unwrap_or_default(), index),
+            promises: self.promises.all(),
+        }
     }
 
     fn carry_out_all(&mut self, out: &mut Outputs<W>) {
@@ -268,6 +328,10 @@ impl<W: Waiter> Consensus<W> {
             Input::ProposeChange(change) => self.proposals.push_change(*change, deadline_tick),
             Input::TransferLeader { to, waiter } => self.transfer(to, waiter, out),
             Input::Matched(waiter) => out.answers.push((waiter, self.matched())),
+            Input::Standing(waiter) => {
+                let standing = Outcome::Standing(Box::new(self.standing()));
+                out.answers.push((waiter, Ok(standing)));
+            }
             Input::Read(waiter) => self.reads.push(waiter, deadline_tick, out),
             Input::ReadLeases {
                 leases,
@@ -289,6 +353,7 @@ impl<W: Waiter> Consensus<W> {
                 self.contact.unreachable()
             }
             Input::Unreachable(member) => self.raft.report_unreachable(member),
+            Input::Gone(member) => self.on_gone(member, out),
             Input::Snapshot { message, state } => self.on_snapshot(*message, state, out),
             Input::SnapshotSent { to, ok } => {
                 self.catching_up.sent(to, deadline_tick);
@@ -306,6 +371,7 @@ impl<W: Waiter> Consensus<W> {
                 Err(error) => out.fatal = Some(error.to_string()),
             },
             Input::Stuck => self.stuck_tick = Some(self.tick),
+            Input::Unstuck => self.unstuck(),
             Input::Stop => self.stop(out),
         }
     }
@@ -320,7 +386,8 @@ impl<W: Waiter> Consensus<W> {
     /// Steps the core with a message. Proposals that a peer has forwarded are held here while there
     /// is no leader or a transfer is under way: the core would drop them, and their clients would
     /// time out.
-    fn on_message(&mut self, message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
+    fn on_message(&mut self, mut message: Message, deadline_tick: u64, out: &mut Outputs<W>) {
+        self.promises.receive(&mut message);
         self.held_commits.received(&message);
         if proposed_in(&message).next().is_some() && self.is_overfull() {
             return;
@@ -339,6 +406,15 @@ impl<W: Waiter> Consensus<W> {
             Err(StepError::Proposal(ProposeError::NoLeader(_) | ProposeError::Transferring(_))) => {
                 self.proposals.hold(proposed, deadline_tick)
             }
+            Err(StepError::LostEntries { commit, last, .. })
+                if !planted(Incident::RollbackUnnoticed) =>
+            {
+                self.holds_back = true;
+                out.forgot = Some(format!(
+                    "its disk is older than what it has acknowledged: its log ends at entry {last}, \
+                     but leader {from} knows that it had entry {commit}"
+                ));
+            }
             Err(error) => out.notices.push(Notice::RefusedMessage(error.to_string())),
         }
         if let Some(follower) = self.raft.tracker().progress.get(from) {
@@ -353,7 +429,9 @@ impl<W: Waiter> Consensus<W> {
     }
 
     fn heard_leader(&mut self, out: &mut Outputs<W>) {
+        let is_gone = self.contact.is_gone;
         if self.contact.heard(self.raft.term()) {
+            out.is_leader_gone = is_gone;
             out.stranded_before = Some(self.raft.term());
         }
     }
@@ -397,6 +475,12 @@ impl<W: Waiter> Consensus<W> {
             && let Some(to) = self.raft.best_transferee()
         {
             self.raft.transfer_leader(to);
+        }
+    }
+
+    fn unstuck(&mut self) {
+        if self.stuck_tick.take().is_some() {
+            self.raft.disk_recovered();
         }
     }
 
@@ -585,9 +669,7 @@ impl<W: Waiter> Consensus<W> {
         );
         self.handed_over = index;
         self.applied = index;
-        if self.stuck_tick.take().is_some() {
-            self.raft.disk_recovered();
-        }
+        self.unstuck();
         self.appends.installed(index, &mut self.raft, out);
         self.conf_state = self.raft.tracker().configuration.conf_state();
     }
@@ -627,6 +709,7 @@ impl<W: Waiter> Consensus<W> {
             Input::Read(waiter)
             | Input::ReadLeases { waiter, .. }
             | Input::Matched(waiter)
+            | Input::Standing(waiter)
             | Input::TransferLeader { waiter, .. } => {
                 out.answers.push((waiter, Err(ApiError::Stopped)));
             }

@@ -38,6 +38,7 @@ pub(super) fn options(catchup_entries: u64, eager: bool) -> ConsensusOptions {
         catchup_entries,
         read_id_seed: 0,
         eager,
+        pre_vote: true,
         lag: LagLimits::default(),
     }
 }

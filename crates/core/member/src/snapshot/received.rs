@@ -177,10 +177,7 @@ impl Receiver {
     /// kept in `scratch` until they are in the store.
     #[must_use]
     pub fn incoming(&self, scratch: Box<dyn Scratch>) -> StreamImport {
-        StreamImport {
-            entries: EntryReader::new(),
-            import: self.import(scratch),
-        }
+        StreamImport::over(self.import(scratch))
     }
 
     fn import(&self, scratch: Box<dyn Scratch>) -> Import {
@@ -197,6 +194,17 @@ pub struct StreamImport {
 }
 
 impl StreamImport {
+    pub(crate) fn over(import: Import) -> Self {
+        let entries = EntryReader::new();
+        StreamImport { entries, import }
+    }
+
+    /// The import of a stream that is complete.
+    pub(crate) fn into_import(self) -> Result<Import, TakeInError> {
+        self.entries.finish()?;
+        Ok(self.import)
+    }
+
     /// Processes the next bytes of the stream.
     ///
     /// # Errors
@@ -212,8 +220,7 @@ impl StreamImport {
     /// # Errors
     /// If the stream is incomplete, or the index or term differ.
     pub fn finish(self, snapshot: &Snapshot) -> Result<Box<State>, TakeInError> {
-        self.entries.finish()?;
-        finish(self.import, snapshot)
+        finish(self.into_import()?, snapshot)
     }
 }
 

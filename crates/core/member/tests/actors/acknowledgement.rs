@@ -65,6 +65,7 @@ fn a_failed_write_ends_the_member_and_answers_nobody() {
         path,
         reason,
         no_space: false,
+        is_data_lost: false,
     }));
     assert_eq!(
         driver.fatal.as_deref(),

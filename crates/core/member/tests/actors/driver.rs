@@ -93,6 +93,8 @@ impl Driver {
             initial_cluster_token: "etcd-cluster".to_owned(),
             joins: None,
             force_new_cluster: false,
+            repairs: true,
+            scrub_pause_ms: 3_600_000,
             election_ticks: 10,
             tick_ms: 100,
             initial_tick_advance: true,

@@ -25,6 +25,8 @@ pub use snapshot::{Form, SnapshotDecoder};
 
 /// The path at which a member has its [`SelfReport`](crate::tenetpb::SelfReport). etcd lacks it.
 pub const REPORT_PATH: &str = "/tenet/report";
+/// The path at which members help each other to repair themselves and to join. etcd lacks it.
+pub const REPAIR_PATH: &str = "/tenet/repair";
 
 /// Why a stream cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]

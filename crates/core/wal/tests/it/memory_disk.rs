@@ -125,6 +125,7 @@ impl DiskView for MemoryDisk {
             path: path.clone(),
             reason: "no such file".to_owned(),
             no_space: false,
+            is_data_lost: false,
         })?;
         let from = file.len().min(offset as usize);
         let to = file.len().min(from.saturating_add(len));

@@ -17,6 +17,9 @@ pub(crate) fn collect(node: &Node, page: &mut Page) {
     let header = node.header();
     let is_leader = status.leader == header.member_id;
     let flag = |flag: bool| f64::from(u8::from(flag));
+    if let Some(peers) = node.peers.get() {
+        peers.collect_repairs(page);
+    }
     page.gauge(
         "etcd_server_has_leader",
         "Whether a leader is known.",
@@ -243,7 +246,7 @@ fn collect_counts(node: &Node, page: &mut Page) {
         ),
         (
             "tenet_store_scrubbed_bytes_total",
-            "Bytes of the store that the scrub has read and checked.",
+            "Bytes of the store and the log that the scrub has read and checked.",
             metrics.scrubbed_bytes.get(),
         ),
         (

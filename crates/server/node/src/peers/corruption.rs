@@ -1,20 +1,30 @@
-//! Compares hashes of the key space with the peers, and raises the alarm CORRUPT for members that
-//! differ.
+//! Compares hashes of the key space with the peers, and has a member that differs from the majority
+//! rebuild its store. If it will not, or there is no majority, the alarm CORRUPT is raised.
 //!
 //! The rules that decide which member is corrupt are in [`tenet_member::corruption`].
 
 use super::{Peers, parse};
 use crate::Node;
+use crate::repair::Repairs;
 use std::sync::Arc;
 use std::time::Duration;
 use tenet_base::{MemberId, Revision};
 use tenet_member::Write;
-use tenet_member::corruption::{self, CompactionCheck, HashKv, Verdict, compare_all};
+use tenet_member::corruption::{self, CompactionCheck, HashKv, Verdict, compare_all, outvoted};
+use tenet_member::repair::files::Part;
+use tenet_member::repair::{Reply, Request};
 use tenet_peer::{Client, HashKvAnswer};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{
     AlarmRequest, AlarmType, HashKvRequest, alarm_request::AlarmAction,
 };
+
+/// Why a member that was outvoted rebuilds its store.
+pub(crate) const HASH_DIFFERS: &str = "the hash of its store differs from that of the majority";
+/// The interval of the check of the whole key space, unless `--corrupt-check-time` sets one.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// How often, and after which pause, peers are asked again who have not reached a revision.
+const ASK_AGAIN: (u32, Duration) = (10, Duration::from_millis(200));
 
 /// Hashes the keys of this member up to a revision, as asked by a peer; 0 means the newest.
 pub(super) async fn hash_at(node: &Node, revision: Revision) -> Result<HashKv, ApiError> {
@@ -37,7 +47,7 @@ async fn ask_peers(
         .cluster
         .members
         .iter()
-        .filter(|m| m.id != identity.member)
+        .filter(|m| m.id != identity.member && m.has_published())
     {
         let Ok(urls) = parse(&member.peer_urls) else {
             continue;
@@ -58,11 +68,16 @@ async fn ask_peers(
     others
 }
 
-/// Compares this member with its peers before it joins the cluster.
+/// Compares this member with its peers before it joins the cluster. If the majority has another hash, the
+/// process is to restart and rebuild the store.
 ///
 /// # Errors
-/// If it differs from one of them. The text is etcd's.
-pub async fn check_at_start(node: &Node, client: &Client) -> Result<(), String> {
+/// If it differs from one of them otherwise. The text is etcd's.
+pub async fn check_at_start(
+    node: &Node,
+    client: &Client,
+    repairs: &Arc<Repairs>,
+) -> Result<(), String> {
     let local = node.identity().member;
     tracing::info!("local-member-id" = %local, "starting initial corruption check");
     let own = node.own_hash().await;
@@ -80,6 +95,10 @@ pub async fn check_at_start(node: &Node, client: &Client) -> Result<(), String> 
             );
             found = true;
         }
+    }
+    if repairs.settings.is_on && outvoted(local, &own, &others) == [local] {
+        repairs.restart(Some(Part::Store), HASH_DIFFERS).await;
+        return Ok(());
     }
     if found {
         let error = format!("{local} found data inconsistency with peers");
@@ -118,16 +137,27 @@ pub(super) async fn monitor_all(peers: Arc<Peers>, interval: Duration) {
 async fn check_all(peers: &Peers) -> Result<(), ApiError> {
     let node = &peers.node;
     let first = node.own_hash().await?;
-    let others = ask_peers(node, &peers.client, first.asked.hash_revision).await;
+    let ask = || ask_peers(node, &peers.client, first.asked.hash_revision);
+    let (local, mut others) = (node.identity().member, ask().await);
+    for _ in 0..ASK_AGAIN.0 {
+        let is_complete = others.iter().all(|(_, hash)| hash.is_some());
+        if is_complete || outvoted(local, &first, &others) != [MemberId::ZERO] {
+            break;
+        }
+        tokio::time::sleep(ASK_AGAIN.1).await;
+        others = ask().await;
+    }
     // After this linearizable read, this member has applied everything that the peers had.
     node.read_barrier().await?;
     let second = node.own_hash().await?.asked;
-    let local = node.identity().member;
     if let Some((id, why)) = compare_all(local, &first, &second, &others) {
         let other = others.iter().find(|(other, _)| *other == id);
         let other = other.and_then(|(_, hash)| hash.as_ref());
         log_difference(why, &first.asked, id, other.unwrap_or(&second));
-        raise_alarm(node, id).await;
+        let wrong = Some(outvoted(local, &first, &others)).filter(|wrong| !wrong.is_empty());
+        for id in wrong.unwrap_or(vec![id]) {
+            correct(peers, id).await;
+        }
     }
     let checked = others.iter().filter(|(_, hash)| hash.is_some()).count();
     tracing::info!(
@@ -193,7 +223,7 @@ async fn compare_compactions(peers: &Peers, check: &mut CompactionCheck) -> usiz
         );
         if is_certain {
             for id in wrong {
-                raise_alarm(node, id).await;
+                correct(peers, id).await;
             }
         }
         return at + 1;
@@ -217,6 +247,24 @@ async fn ask_compacted_peers(peers: &Peers, own: &HashKv) -> Vec<(MemberId, Opti
         }
     }
     others
+}
+
+/// Has a member rebuild its store, or raises the alarm. One that cannot be told is found again.
+async fn correct(peers: &Peers, member: MemberId) {
+    let leader = peers.node.identity().member;
+    let is_settled = if member == leader {
+        peers.leave_for_hash().await
+    } else {
+        let request = Request::Differs { leader };
+        !member.is_zero()
+            && !matches!(
+                peers.ask_to_repair(member, &request).await,
+                Ok(None | Some(Reply::Refuse(_)))
+            )
+    };
+    if !is_settled {
+        raise_alarm(&peers.node, member).await;
+    }
 }
 
 async fn raise_alarm(node: &Node, member: MemberId) {

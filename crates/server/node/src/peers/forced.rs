@@ -57,6 +57,7 @@ impl Peers {
         }
         let mut rejecting = self.rejecting.lock();
         let is_news = rejecting.insert(by);
+        self.spawn(async move |peers| peers.heed_rejection(by).await);
         let members = &self.node.views().load().cluster.members;
         if is_removed(self.node.identity().member, members, &rejecting) {
             tracing::error!(%by, "the member has been permanently removed from the cluster");

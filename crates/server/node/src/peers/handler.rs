@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tenet_api::{Backend as _, Token};
 use tenet_base::{LeaseId, MemberId, Revision};
 use tenet_member::corruption::HashKv;
+use tenet_member::repair::{Reply, Request};
 use tenet_member::{AuthInfo, Input, Witness};
 use tenet_peer::{
     Database, Handler, LeaseError, PromoteError, QueueFull, ReceiveSnapshotError, ResponseFuture,
@@ -65,6 +66,25 @@ impl Handler for Peers {
 
     fn report_unreachable(&self, id: MemberId) {
         self.node.threads.mailboxes.tell(Input::Unreachable(id));
+    }
+
+    fn report_closed(&self, id: MemberId) {
+        // A leader behind a firewall that rejects new connections still has its own to this member.
+        if self.node.progress().leader() == Some(id) && self.transport().streams_to(id) == 0 {
+            self.node.threads.mailboxes.tell(Input::Gone(id));
+        }
+    }
+
+    fn repair(&self, request: Request, secret: String) -> ResponseFuture<Option<Reply>> {
+        let (peers, runtime) = (self.node.peers.get().cloned(), self.runtime.clone());
+        // A change of members goes on if its caller hangs up.
+        Box::pin(async move {
+            let peers = peers?;
+            runtime
+                .spawn(async move { peers.reply(request, &secret).await })
+                .await
+                .ok()
+        })
     }
 
     fn report_snapshot(&self, to: MemberId, ok: bool) {

@@ -37,7 +37,7 @@ struct MemberJson {
 }
 
 /// Parses the list of members that a peer returns.
-pub(super) fn members_of(json: &[u8]) -> Result<Vec<Member>, String> {
+pub(crate) fn members_of(json: &[u8]) -> Result<Vec<Member>, String> {
     let read: Vec<MemberJson> = serde_json::from_slice(json).map_err(|error| error.to_string())?;
     let members = read.into_iter().map(|member| Member {
         id: MemberId(member.id),
@@ -86,10 +86,7 @@ pub async fn join(
         };
         let own = resolve_own(initial.clone(), name.to_owned(), members.clone(), log).await?;
         // A member publishes its client URLs when it runs for the first time.
-        if let Some(known) = members
-            .iter()
-            .find(|m| m.id == own && !m.client_urls.is_empty())
-        {
+        if let Some(known) = members.iter().find(|m| m.id == own && m.has_published()) {
             return Err(already_bootstrapped(own, name, &known.peer_urls));
         }
         return Ok(Joined {

@@ -18,15 +18,19 @@ mod snapshots;
 mod transfer;
 mod versions;
 
+pub(crate) use corruption::HASH_DIFFERS;
 pub use corruption::check_at_start;
 pub use forced::check_forced_out;
-pub use join::join;
-pub use newcomer::check_founder;
-pub(crate) use reports::own_report;
+pub(crate) use join::members_of;
+pub use join::{Joined, join};
+pub(crate) use newcomer::already_bootstrapped;
+pub(crate) use reports::{out_of_service, own_report};
+pub(crate) use snapshots::{Pieces, pass_on};
 
 use crate::Node;
 use crate::metrics::collect_peers;
 use crate::node::ETCD_VERSION;
+use crate::repair::{Repairs, keep_watch};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -35,9 +39,10 @@ use std::time::Duration;
 use tenet_api::metrics::{Collectors, Page};
 use tenet_base::MemberId;
 use tenet_member::Input;
+use tenet_member::repair::succession::is_placeholder;
 use tenet_peer::{Client, PeerServer, PeerUrl, Transport};
 use tenet_tls::{ClientTls, ServerTls};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
 /// The minimum cluster version that this member supports.
@@ -92,12 +97,18 @@ pub struct PeerSettings {
     pub hash_checks: HashChecks,
     /// The metrics of the process and its certificates, for the report of its health.
     pub health: Collectors,
+    /// What the process knows about its repairs.
+    pub repairs: Arc<Repairs>,
 }
 
 /// The connection of a member to its peers.
 pub struct Peers {
-    node: Node,
-    client: Client,
+    pub(crate) node: Node,
+    pub(crate) client: Client,
+    pub(crate) repairs: Arc<Repairs>,
+    /// Held while this member changes the members for a repair or a join.
+    pub(crate) changing: tokio::sync::Mutex<()>,
+    pub(crate) members_changed: Notify,
     lease_clients: outlet::LeaseClients,
     tls: Option<ServerTls>,
     snapshot_dir: PathBuf,
@@ -131,6 +142,9 @@ impl Peers {
             node: node.clone(),
             lease_clients: outlet::LeaseClients::of(&client),
             client,
+            repairs: settings.repairs,
+            changing: tokio::sync::Mutex::default(),
+            members_changed: Notify::new(),
             tls: settings.tls.server,
             snapshot_dir: settings.snapshot_dir,
             health: settings.health,
@@ -170,20 +184,34 @@ impl Peers {
             && node.peers.set(Arc::clone(&peers)).is_ok();
         assert!(is_first, "a member is connected only once");
         peers.follow_members();
-        if let Some(ticks) = settings.advance_ticks {
-            tokio::spawn(shorten_first_election(Arc::clone(&peers), ticks));
-        }
-        tokio::spawn(versions::monitor(Arc::clone(&peers)));
-        if let Some(interval) = settings.hash_checks.interval {
-            tokio::spawn(corruption::monitor_all(Arc::clone(&peers), interval));
-        }
-        if let Some(interval) = settings.hash_checks.compaction_interval {
-            tokio::spawn(corruption::monitor_compactions(
-                Arc::clone(&peers),
-                interval,
-            ));
-        }
+        peers.spawn_duties(settings.advance_ticks, settings.hash_checks);
         Ok(peers)
+    }
+
+    fn spawn_duties(self: &Arc<Self>, advance_ticks: Option<u32>, checks: HashChecks) {
+        if let Some(ticks) = advance_ticks {
+            tokio::spawn(shorten_first_election(self.clone(), ticks));
+        }
+        tokio::spawn(versions::monitor(self.clone()));
+        tokio::spawn(keep_watch(self.clone()));
+        let by_default = self
+            .repairs
+            .settings
+            .is_on
+            .then_some(corruption::CHECK_INTERVAL);
+        if let Some(interval) = checks.interval.or(by_default) {
+            tokio::spawn(corruption::monitor_all(self.clone(), interval));
+        }
+        if let Some(interval) = checks.compaction_interval {
+            tokio::spawn(corruption::monitor_compactions(self.clone(), interval));
+        }
+    }
+
+    /// Runs work that needs this connection, without waiting for it.
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Arc<Peers>) -> F) {
+        if let Some(peers) = self.node.peers.get() {
+            self.runtime.spawn(work(peers.clone()));
+        }
     }
 
     pub(crate) fn transport(&self) -> &Transport {
@@ -254,7 +282,7 @@ impl Peers {
     }
 
     /// The peer URLs of a member.
-    fn urls_of(&self, id: MemberId) -> Vec<PeerUrl> {
+    pub(crate) fn urls_of(&self, id: MemberId) -> Vec<PeerUrl> {
         urls_of(&self.node, id)
     }
 
@@ -269,7 +297,12 @@ impl Peers {
             peer_urls.remove(&id);
             self.transport().remove_peer(id);
         }
-        for member in view.cluster.members.iter().filter(|m| m.id != local) {
+        for member in view
+            .cluster
+            .members
+            .iter()
+            .filter(|m| m.id != local && !is_placeholder(&m.peer_urls))
+        {
             let urls = match parse(&member.peer_urls) {
                 Ok(urls) if !urls.is_empty() => urls,
                 Ok(_) => continue,
@@ -303,7 +336,7 @@ impl std::fmt::Debug for Peers {
     }
 }
 
-fn parse(urls: &[String]) -> Result<Vec<PeerUrl>, String> {
+pub(crate) fn parse(urls: &[String]) -> Result<Vec<PeerUrl>, String> {
     let parsed = urls.iter().map(|url| PeerUrl::parse(url));
     parsed
         .collect::<Result<_, _>>()

@@ -5,7 +5,6 @@
 use super::join::members_of;
 use super::{Peers, parse};
 use std::collections::BTreeMap;
-use std::future::pending;
 use std::time::Duration;
 use tenet_base::MemberId;
 use tenet_member::Identity;
@@ -22,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const LOG_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The error for a member that has run before and lost its data. It begins with the text of etcd.
-pub(super) fn already_bootstrapped(id: MemberId, name: &str, peer_urls: &[String]) -> String {
+pub(crate) fn already_bootstrapped(id: MemberId, name: &str, peer_urls: &[String]) -> String {
     let urls = peer_urls.join(",");
     format!(
         "member {id} has already been bootstrapped, but has no data here: it has lost its votes and \
@@ -40,43 +39,14 @@ fn held_back(silent: &[String], runs: bool) -> String {
     if runs {
         format!(
             "{HELD_BACK}: it has no data, and too few members respond to know whether it is new or has \
-             lost its data. Start the members that do not respond ({urls}). If they are lost, start a \
-             member that has data with --force-new-cluster, and add the others again (\"etcdctl member \
-             add\")"
+             lost its data. Start the members that do not respond ({urls}). If they are lost, run \
+             \"tenet recover\""
         )
     } else {
         format!(
             "{HELD_BACK}: the cluster is new, and needs a majority of its members to start. Start {urls}"
         )
     }
-}
-
-/// Asks the other members of a new cluster whether this member has run before. This happens before
-/// any file is created.
-///
-/// # Errors
-/// If the first member that responds knows this one.
-pub async fn check_founder(
-    own: Identity,
-    name: &str,
-    founders: &[(MemberId, Vec<String>)],
-    client: &Client,
-) -> Result<(), String> {
-    let mut requests = JoinSet::new();
-    for (id, urls) in founders.iter().filter(|(id, _)| *id != own.member) {
-        let (client, id, urls) = (client.clone(), *id, urls.clone());
-        requests.spawn(async move { Some((id, ask(&client, own, &urls).await?)) });
-    }
-    while let Some(answer) = requests.join_next().await {
-        let Ok(Some(answer)) = answer else { continue };
-        if was_bootstrapped(own.member, &BTreeMap::from([answer])) == Bootstrapped::Yes {
-            let found = founders.iter().find(|(id, _)| *id == own.member);
-            let urls = found.map_or(&[][..], |(_, urls)| urls);
-            return Err(already_bootstrapped(own.member, name, urls));
-        }
-        break;
-    }
-    Ok(())
 }
 
 /// Gets the list of members that a peer knows. `None` if it does not respond, its list is empty, or
@@ -88,11 +58,11 @@ async fn ask(client: &Client, own: Identity, urls: &[String]) -> Option<Vec<Memb
 }
 
 impl Peers {
-    /// Lets this member vote once the peers have confirmed that it is new. Completes only if it has
-    /// run before and lost its data, with the text of the error.
-    pub async fn admit_newcomer(&self, name: &str) -> String {
+    /// Lets this member vote once the peers have confirmed that it is new. If it has run before and lost
+    /// its data, the process restarts to repair that.
+    pub async fn admit_newcomer(&self) {
         if !self.node.is_newcomer {
-            return pending().await;
+            return;
         }
         let own = self.node.identity();
         let others = self.others().await;
@@ -113,16 +83,11 @@ impl Peers {
             match was_bootstrapped(own.member, &lists) {
                 Bootstrapped::No => {
                     *self.node.held_back.lock() = None;
-                    self.node.take_part();
-                    return pending().await;
+                    return self.node.take_part();
                 }
                 Bootstrapped::Yes => {
-                    let known = lists
-                        .values()
-                        .flatten()
-                        .find(|member| member.id == own.member);
-                    let urls = known.map_or(&[][..], |member| &member.peer_urls);
-                    return already_bootstrapped(own.member, name, urls);
+                    let reason = "it has run before, but has no data";
+                    return self.repairs.restart(None, reason).await;
                 }
                 Bootstrapped::Unknown => {}
             }
@@ -173,7 +138,7 @@ impl Peers {
 /// Whether the cluster has run before: a member has published its client URLs.
 fn has_published(lists: &BTreeMap<MemberId, Vec<Member>>) -> bool {
     let mut all = lists.values().flatten();
-    all.any(|member| !member.client_urls.is_empty())
+    all.any(Member::has_published)
 }
 
 #[cfg(test)]
@@ -190,7 +155,7 @@ mod tests {
             running.contains("do not respond (http://b:2380)"),
             "{running}"
         );
-        assert!(running.contains("--force-new-cluster"), "{running}");
+        assert!(running.contains("tenet recover"), "{running}");
     }
 
     #[test]

@@ -5,12 +5,14 @@ use super::{Peers, snapshots, urls_of};
 use crate::members::Matched;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tenet_base::{Index, LeaseId, MemberId};
+use tenet_member::repair::files::Part;
 use tenet_member::{ForwardError, Input, Witness};
 use tenet_peer::{CallError, Client, LeaseError, PeerUrl, PromoteError, ResponseFuture};
 use tenet_proto::ApiError;
 use tenet_proto::etcdserverpb::{LeaseTimeToLiveResponse, Member};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
+use tenet_store::Rev;
 
 /// Requests with the renewals of a single stream that a follower has under way to Tenet, each on a connection.
 const PEER_RENEWAL_CALLS_MAX: usize = 64;
@@ -72,10 +74,22 @@ impl tenet_runtime::Outlet for Peers {
 
     fn members_changed(&self) {
         self.follow_members();
+        self.members_changed.notify_one();
     }
 
     fn removed(&self) {
         self.removed.send_replace(true);
+    }
+
+    fn fetch(&self, wanted: Vec<Rev>) {
+        self.spawn(async move |peers| peers.fetch_values(wanted).await);
+    }
+
+    fn replace(&self, part: Part, reason: String) {
+        self.spawn(async move |peers| match part {
+            Part::Store => peers.rebuild_if_possible(&reason).await,
+            Part::Member => peers.repairs.restart(Some(part), &reason).await,
+        });
     }
 }
 

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use tenet_api::metrics::Page;
 use tenet_base::MemberId;
 use tenet_peer::CallError;
+use tenet_proto::OUT_OF_SERVICE;
 use tenet_proto::etcdserverpb::StatusResponse;
 use tenet_proto::tenetpb::SelfReport;
 use tokio::time::timeout;
@@ -35,6 +36,14 @@ pub(crate) fn own_report(node: &Node) -> SelfReport {
     }
 }
 
+/// Why the process that has sent a report runs no member, if it does not.
+pub(crate) fn out_of_service(report: &SelfReport) -> Option<String> {
+    let mut errors = report.status.as_ref()?.errors.iter();
+    errors
+        .find(|error| error.starts_with(OUT_OF_SERVICE))
+        .cloned()
+}
+
 impl Peers {
     /// The report of a peer and the time of a round trip to it, or why it does not answer.
     pub(crate) async fn report_of(&self, id: MemberId) -> Result<(SelfReport, Duration), String> {
@@ -47,6 +56,12 @@ impl Peers {
     async fn ask_report(&self, id: MemberId) -> Result<(SelfReport, Duration), CallError> {
         let urls = self.urls_of(id);
         let report = self.client.self_report(&urls).await?;
+        if let Some(report) = report
+            .clone()
+            .filter(|report| out_of_service(report).is_some())
+        {
+            return Ok((report, Duration::ZERO));
+        }
         // The connection is open by now, and this request takes the peer no work.
         let begin = Instant::now();
         let versions = self.client.versions(&urls).await?;

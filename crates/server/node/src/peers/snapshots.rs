@@ -35,7 +35,7 @@ pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
 }
 
 /// Forwards the pieces of a received snapshot until the receiver is dropped.
-pub(super) async fn pass_on(
+pub(crate) async fn pass_on(
     mut database: Database,
     to: mpsc::Sender<Bytes>,
 ) -> Result<(), DatabaseError> {
@@ -79,7 +79,7 @@ impl Drop for Incoming {
 }
 
 /// The pieces of a snapshot that is being sent, as a stream.
-pub(super) struct Pieces(pub(super) mpsc::Receiver<Result<Bytes, String>>);
+pub(crate) struct Pieces(pub(crate) mpsc::Receiver<Result<Bytes, String>>);
 
 impl Stream for Pieces {
     type Item = Result<Bytes, String>;

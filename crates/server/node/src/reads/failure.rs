@@ -12,23 +12,40 @@ use tenet_proto::ApiError;
 use tenet_state::ReadFailure;
 
 /// Failures within this time share a message.
-const REPORT_DELAY: Duration = Duration::from_millis(100);
+const REPORT_DELAY: Duration = Duration::from_millis(10);
 
 impl Node {
-    /// Like [`read_error`], and requests the CORRUPT alarm for a damaged value.
+    /// Like [`read_error`], and tells the applier of a damaged value.
     pub(crate) fn failed_read(&self, error: impl Into<ReadFailure>) -> ApiError {
         let error = error.into();
-        if matches!(error, ReadFailure::Store(_)) {
-            self.report_damage();
+        match read_error(error) {
+            ApiError::Corrupt => self.report_damage(),
+            other => other,
         }
-        read_error(error)
     }
 
-    /// Tells the applier soon that a value is damaged.
-    pub(crate) fn report_damage(&self) {
-        if self.reports_damage.swap(true, Ordering::AcqRel) {
-            return;
+    /// Whether this member gets damaged values from peers.
+    pub(crate) fn fetches_values(&self) -> bool {
+        let is_on = self
+            .peers
+            .get()
+            .is_some_and(|peers| peers.repairs.settings.is_on);
+        is_on && self.views().load().cluster.members.len() > 1
+    }
+
+    /// Tells the applier soon that a value is damaged. Returns the error for the client, which makes
+    /// etcd's clients try again if that may help.
+    pub(crate) fn report_damage(&self) -> ApiError {
+        if !self.reports_damage.swap(true, Ordering::AcqRel) {
+            self.tell_damage_soon();
         }
+        match self.fetches_values() {
+            true => ApiError::DamagedValue,
+            false => ApiError::Corrupt,
+        }
+    }
+
+    fn tell_damage_soon(&self) {
         // A strong reference would keep the data directory locked after a stop.
         let node = Arc::downgrade(&self.0);
         tokio::spawn(async move {

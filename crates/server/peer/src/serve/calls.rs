@@ -4,7 +4,7 @@
 //! Paths, statuses and texts are etcd's, except for the paths below `/tenet/`.
 
 use super::PeerServer;
-use super::response::{ServerResponse, error, good, last, of_type, wrong_method};
+use super::response::{ServerResponse, error, good, last, not_found, of_type, wrong_method};
 use crate::body::{ReadError, read_all};
 use crate::handler::{Handler, LeaseError, PromoteError};
 use crate::headers::{self, CLUSTER_ID};
@@ -16,6 +16,7 @@ use prost::Message as _;
 use std::sync::Arc;
 use tenet_base::limits::{LEASE_RENEWALS_TOGETHER_MAX, PEER_REQUEST_BYTES_MAX};
 use tenet_base::{LeaseId, MemberId, Revision};
+use tenet_member::repair::{Reply, Request as Repair};
 use tenet_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tenet_proto::leasepb::{LeaseInternalRequest, LeaseInternalResponse};
 use tenet_proto::peer::{decode_renewals, encode_renewals};
@@ -232,6 +233,34 @@ impl PeerServer {
                 _ => error(StatusCode::BAD_REQUEST, "error reading body"),
             })
         })
+    }
+}
+
+/// `POST /tenet/repair`: passes a request and the secret of its caller to `reply`.
+pub(super) async fn repair(
+    request: Request<Incoming>,
+    reply: impl AsyncFnOnce(Repair, String) -> Option<Reply>,
+) -> ServerResponse {
+    if let Some(refusal) = wrong_method(&request, &Method::POST) {
+        return refusal;
+    }
+    let secret = headers::text(request.headers(), &AUTHORIZATION).to_owned();
+    let body = read_all(request.into_body(), PEER_REQUEST_BYTES_MAX, None).await;
+    let Some(asked) = body
+        .ok()
+        .and_then(|body| serde_json::from_slice(&body).ok())
+    else {
+        return last(error(
+            StatusCode::BAD_REQUEST,
+            "error unmarshalling request",
+        ));
+    };
+    match reply(asked, secret).await {
+        Some(reply) => good(
+            JSON,
+            serde_json::to_vec(&reply).expect("numbers and texts always encode"),
+        ),
+        None => not_found(),
     }
 }
 

@@ -322,7 +322,7 @@ fn status_of(reason: &ReadError) -> StatusCode {
 
 /// Reads the message that precedes the content of a snapshot. Also returns the first bytes of the
 /// content.
-async fn snapshot_head(body: &mut Incoming) -> Result<(Message, Bytes), String> {
+pub(super) async fn snapshot_head(body: &mut Incoming) -> Result<(Message, Bytes), String> {
     let mut decoder = SnapshotDecoder::new();
     loop {
         let piece = next_piece(body).await.map_err(|error| error.to_string())?;

@@ -7,7 +7,9 @@ use tenet_cli::go::Url;
 use tenet_cli::log::{Entry, Level};
 use tenet_cli::members::{self, sorted_texts};
 use tenet_cli::resolved::Resolver;
+use tenet_cli::settings::Settings;
 
+use super::flags::clustering;
 use super::{ClusterState, ServerConfig};
 
 /// The parameters of a new cluster.
@@ -17,6 +19,38 @@ pub struct Bootstrap {
     pub members: BTreeMap<String, Vec<Url>>,
     /// The IDs of the cluster and its members are computed from this token.
     pub token: String,
+}
+
+/// The flags by which a member joins a running cluster and heals in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Joining {
+    /// `--join`.
+    pub urls: Vec<Url>,
+    /// `--join-token`.
+    pub token: Option<String>,
+    /// `--repair`.
+    pub repairs: bool,
+    /// `--learner-reads`.
+    pub learner_reads: bool,
+    /// Whether `--initial-cluster` was given.
+    pub has_initial_cluster: bool,
+    /// Whether `--initial-advertise-peer-urls` was given.
+    pub has_peer_urls: bool,
+}
+
+impl Joining {
+    pub(super) fn new(settings: &Settings) -> Joining {
+        // A token that was read from a file ends with a line break.
+        let token = settings.text(&clustering::JOIN_TOKEN).trim();
+        Joining {
+            urls: settings.urls(&clustering::JOIN).urls.clone(),
+            token: (!token.is_empty()).then(|| token.to_owned()),
+            repairs: settings.bool(&clustering::REPAIR),
+            learner_reads: settings.bool(&clustering::LEARNER_READS),
+            has_initial_cluster: settings.is_given(&clustering::INITIAL_CLUSTER),
+            has_peer_urls: settings.is_given(&clustering::INITIAL_ADVERTISE_PEER_URLS),
+        }
+    }
 }
 
 /// The value of `--initial-cluster` for a single member: its name with each of its URLs.
@@ -117,7 +151,7 @@ impl ServerConfig {
         if is_alone {
             entries.push(Entry::new(Level::Warn, "forgot to set --initial-cluster?"));
         }
-        let default = super::flags::clustering::INITIAL_ADVERTISE_PEER_URLS.default;
+        let default = clustering::INITIAL_ADVERTISE_PEER_URLS.default;
         if sorted_texts(&self.initial_advertise_peer_urls).join(",") == default {
             entries.push(Entry::new(
                 Level::Warn,

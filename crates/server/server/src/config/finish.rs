@@ -151,10 +151,12 @@ impl Start<'_> {
                 ClusterState::New
             },
             initial_cluster_token: settings.text(&clustering::INITIAL_CLUSTER_TOKEN).to_owned(),
+            joining: cluster::Joining::new(settings),
             discovery: DiscoveryService::new(settings),
             discovery_srv: SrvDomain::new(settings),
             peer_domain: None,
             preload_bytes: settings.uint(&member::PRELOAD_BYTES),
+            scrub_interval: or_default(settings, &member::SCRUB_INTERVAL),
             quota_backend_bytes: or(
                 settings.int(&member::QUOTA_BACKEND_BYTES),
                 limits::QUOTA_BYTES_DEFAULT,

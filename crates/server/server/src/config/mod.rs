@@ -39,7 +39,7 @@ mod validate;
 #[cfg(test)]
 mod tests;
 
-pub use cluster::Bootstrap;
+pub use cluster::{Bootstrap, Joining};
 pub use discovery::{DiscoveryService, SrvDomain};
 pub use host::default_host;
 pub use load::{Invocation, load};
@@ -91,6 +91,8 @@ pub struct ServerConfig {
     pub initial_cluster_state: ClusterState,
     /// The IDs of the cluster and its founding members are computed from this token.
     pub initial_cluster_token: String,
+    /// How it joins a running cluster, and heals in it.
+    pub joining: Joining,
     /// Where the initial members register themselves, if they are not given.
     pub discovery: Option<DiscoveryService>,
     /// The domain whose SRV records list the initial members, if they are not given.
@@ -101,6 +103,8 @@ pub struct ServerConfig {
     /// Bytes of values that are loaded into the page cache after the start, or stay there of a
     /// received snapshot, if memory allows.
     pub preload_bytes: u64,
+    /// The pause between two scrubs.
+    pub scrub_interval: Duration,
     /// Storage quota in bytes, above which writes are rejected; negative for no limit, never 0.
     pub quota_backend_bytes: i64,
     /// Maximum number of operations in a transaction.

@@ -1,14 +1,17 @@
 //! Keeps secrets out of what is logged or served about the configuration.
 
 use super::flags::PREFIX;
-use super::flags::clustering::DISCOVERY_PASSWORD;
+use super::flags::clustering::{DISCOVERY_PASSWORD, JOIN_TOKEN};
+use tenet_cli::flag::Flag;
 
 /// What is shown in place of a secret.
 const HIDDEN: &str = "<hidden>";
 
+static SECRETS: [&Flag; 2] = [&DISCOVERY_PASSWORD, &JOIN_TOKEN];
+
 /// The value of a known environment variable, as it is logged.
 pub(super) fn shown_value(name: &str, value: String) -> String {
-    match name == DISCOVERY_PASSWORD.env_name(PREFIX) {
+    match SECRETS.iter().any(|secret| name == secret.env_name(PREFIX)) {
         true => HIDDEN.to_owned(),
         false => value,
     }
@@ -16,7 +19,11 @@ pub(super) fn shown_value(name: &str, value: String) -> String {
 
 /// A command line, as it is shown.
 pub(crate) fn without_secrets(args: impl IntoIterator<Item = String>) -> Vec<String> {
-    let is_secret = |flag: &str| flag.trim_start_matches('-') == DISCOVERY_PASSWORD.name;
+    let is_secret = |flag: &str| {
+        SECRETS
+            .iter()
+            .any(|secret| flag.trim_start_matches('-') == secret.name)
+    };
     let mut follows_flag = false;
     let shown = |arg: String| {
         let is_value = std::mem::replace(&mut follows_flag, is_secret(&arg));

@@ -3,7 +3,7 @@
 //! Each client has one request at a time. A request without a response is recorded with an unknown
 //! outcome. A watch whose member is down is resumed at another member.
 
-use super::Cluster;
+use super::{Cluster, NodeState};
 use crate::history::{answer_of, everything, kv_of, next_request, range_of, watch_response_of};
 use crate::history::{watch_request, write_of};
 use crate::member::{ClientResult, SimMember, pull_whole};
@@ -354,6 +354,7 @@ impl Cluster {
                 | ApiError::RequestTooManyRequests
                 | ApiError::Stopped,
             ) => {}
+            Err(ApiError::Corrupt) if self.nodes[at].state != NodeState::Intact => {}
             Err(other) => panic!("unexpected error of request {id}: {other:?}"),
         }
         self.clients.answered += u64::from(op.answer.is_some());
@@ -375,6 +376,7 @@ impl Cluster {
                 let refusal = match ApiError::from(error) {
                     ApiError::Compacted => Refusal::Compacted,
                     ApiError::FutureRevision => Refusal::Future,
+                    ApiError::Corrupt if self.nodes[at].state != NodeState::Intact => return,
                     other => panic!("unexpected error of a read: {other:?}"),
                 };
                 op.answer = Some(Answer::Refused(refusal));
@@ -493,6 +495,10 @@ impl Cluster {
         if ended {
             let Following { at, watch, .. } = self.clients.following.remove(which);
             self.follow(at, Watch { id: 0, ..watch });
+        } else if let Pulled::Unreadable(_) = pulled {
+            // Its stream has ended, and its client resumes.
+            let Following { at, watch, .. } = self.clients.following.remove(which);
+            self.follow(at, watch);
         }
         pulled
     }

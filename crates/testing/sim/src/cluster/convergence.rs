@@ -43,6 +43,7 @@ impl Cluster {
                 && cluster.agrees()
                 && !cluster.is_replacing()
                 && cluster.version_is_settled()
+                && cluster.is_healed()
         });
         for at in 0..self.nodes.len() {
             if !self.violations.is_empty() {
@@ -68,15 +69,21 @@ impl Cluster {
             self.violations
                 .push(format!("members have different states: {held:?}"));
         }
+        let members = self.members_at(0);
+        if members.len() != self.nodes.len() || members.iter().any(|member| member.is_learner) {
+            self.violations
+                .push(format!("not all members vote in the end: {members:?}"));
+        }
         self.compare_at_last();
     }
 
-    fn rounds(&mut self, otherwise: &str, done: impl Fn(&Cluster) -> bool) {
+    fn rounds(&mut self, otherwise: &str, done: impl Fn(&mut Cluster) -> bool) {
         for _ in 0..ROUNDS_MAX {
             self.settle();
             self.introduce_newcomers();
             self.end_faults();
             self.operate();
+            self.heal();
             self.oversee();
             if !self.violations.is_empty() || done(self) {
                 return;

@@ -10,14 +10,17 @@
 //! the recorded history is linearizable, no lease expired early, and no watch missed an event
 //! ([`tenet_check::history`]).
 
+mod admission;
 mod aimed;
 mod clients;
 mod convergence;
+mod damage;
+mod healing;
 mod network;
+mod newcomers;
 mod oversight;
 mod replace;
 mod settings;
-mod wipe;
 
 use crate::disk::{self, Config, SimDisk, Survival};
 use crate::member::{ClientResults, SimMember};
@@ -30,10 +33,14 @@ use std::panic::catch_unwind;
 use tenet_base::world::SplitMix64;
 use tenet_base::{ClusterId, MemberId, Rng as _, Term};
 use tenet_check::history::{self as h, History, Watch};
-use tenet_member::{Identity, Options};
+use tenet_member::Identity;
+use tenet_member::repair::Promise;
+use tenet_member::repair::succession::Steward;
 use tenet_proto::raftpb::Message;
 use tenet_state::{Version, bootstrap_member_id, cluster_id};
 
+pub use damage::Harm;
+pub use healing::{Healed, Script};
 pub use settings::{Fault, Settings};
 
 /// Heartbeat interval. A step is a millisecond.
@@ -66,6 +73,8 @@ pub struct Run {
     pub refused: u64,
     /// Members that were replaced after that.
     pub replaced: u64,
+    /// What members have repaired by themselves.
+    pub healed: Healed,
     /// Comparisons of the states of the members.
     pub compared: u64,
     /// Number of each fault.
@@ -77,8 +86,8 @@ pub struct Run {
 enum NodeState {
     /// It has its data.
     Intact,
-    /// It has lost its disk, and the others have not noticed yet.
-    DiskLost,
+    /// Its disk is damaged or lost.
+    Damaged,
     /// It was rejected after the loss of its disk and has to be replaced.
     Rejected,
     /// It replaces another member, and is not a voter yet or not known to all members.
@@ -93,6 +102,10 @@ struct Node {
     /// Its ids, if it has joined later.
     joins: Option<Identity>,
     disk: SimDisk,
+    /// An earlier copy of the disk, and the flipped bits that are still on it.
+    copy: Option<SimDisk>,
+    rot: Vec<damage::Rot>,
+    steward: Steward,
     member: Option<SimMember>,
     answers: ClientResults,
     /// The end of its pause.
@@ -125,6 +138,11 @@ pub struct Cluster {
     breaks_at: u64,
     /// When the operator checks next whether members have to be replaced.
     looks_at: u64,
+    heals_at: u64,
+    is_script_played: bool,
+    healed: Healed,
+    /// The highest promise that each member has made.
+    promised: BTreeMap<MemberId, Promise>,
     clients: Clients,
     oversight: Oversight,
     leaders: BTreeMap<Term, usize>,
@@ -166,6 +184,9 @@ impl Cluster {
                 version: settings.version_of(at),
                 joins: None,
                 disk: SimDisk::new(settings.seed ^ at as u64, Config::default()),
+                copy: None,
+                rot: Vec::new(),
+                steward: Steward::default(),
                 member: None,
                 answers: ClientResults::default(),
                 paused_until: 0,
@@ -190,6 +211,10 @@ impl Cluster {
             asks_at: 0,
             breaks_at: 0,
             looks_at: 0,
+            heals_at: 0,
+            is_script_played: false,
+            healed: Healed::default(),
+            promised: BTreeMap::new(),
             clients: Clients::default(),
             oversight: Oversight::new(settings.seed, settings.members),
             leaders: BTreeMap::new(),
@@ -230,6 +255,7 @@ impl Cluster {
         if self.violations.is_empty() {
             self.converge();
         }
+        (0..self.nodes.len()).for_each(|at| self.count_repairs(at));
         let history = History {
             lines: std::mem::take(&mut self.clients.lines),
         };
@@ -262,6 +288,7 @@ impl Cluster {
             rests: rests.iter().sum(),
             refused: self.refused,
             replaced: self.replaced,
+            healed: self.healed,
             compared: self.oversight.compared,
             faults: self.faults,
         }
@@ -272,6 +299,7 @@ impl Cluster {
         self.end_faults();
         self.introduce_newcomers();
         self.operate();
+        self.heal();
         self.oversee();
         self.tick_all();
         if self.breaks_at <= self.now {
@@ -365,6 +393,8 @@ impl Cluster {
             self.ended(at, &why);
         } else if worked {
             self.count_down(at);
+            self.count_mending(at);
+            self.serve_needs(at);
         }
         worked
     }
@@ -402,6 +432,7 @@ impl Cluster {
     }
 
     fn send(&mut self, from: usize, message: Message, state: Option<SentState>) {
+        self.note_message(&message);
         let id = MemberId(message.to);
         let is_snapshot = state.is_some();
         let Some(to) = self.nodes.iter().position(|node| node.id == id) else {
@@ -447,8 +478,11 @@ impl Cluster {
             state,
         } = envelope;
         let to_id = self.nodes[to].id;
-        if message.to != to_id.get() {
-            // The receiver was replaced meanwhile.
+        // The receiver or the sender may have been replaced meanwhile.
+        if message.to != to_id.get() || self.rejects(from, to, MemberId(message.from)) {
+            if state.is_some() {
+                self.snapshot_sent(from, MemberId(message.to), false);
+            }
             return;
         }
         self.aim(to, &message);
@@ -478,30 +512,20 @@ impl Cluster {
         revisions.max().unwrap_or(1)
     }
 
-    fn start(&mut self, at: usize) {
-        let node = &mut self.nodes[at];
-        (node.started_at, node.ticks_at) = (self.now, self.now + 1);
-        node.answers = ClientResults::default();
-        let options = Options {
-            joins: node.joins,
-            ..self.settings.options(at, self.now)
-        };
-        match SimMember::start(&mut node.disk, &options, node.answers.clone()) {
-            Ok(member) => node.member = Some(member),
-            Err(_) if node.disk_fails => {
-                node.disk_fails = false;
-                node.disk.end_process(&mut self.rng);
-                node.starts_at = self.now + 1;
-            }
-            Err(error) => self
-                .violations
-                .push(format!("member {at} failed to start: {error}")),
+    fn count_repairs(&mut self, at: usize) {
+        if let Some(member) = &self.nodes[at].member {
+            self.healed.fetched += member.frontend().progress().fetched_values();
+            self.healed.logs += member.frontend().progress().mended_logs();
         }
     }
 
     fn stop(&mut self, at: usize, power_loss: bool) {
         self.strand(at);
         self.oversight.forget(at);
+        self.count_repairs(at);
+        if !power_loss {
+            self.tell_gone(at);
+        }
         let node = &mut self.nodes[at];
         let member = node.member.take();
         self.installed += member.map_or(0, |member| member.installed());
@@ -555,7 +579,7 @@ impl Cluster {
         };
         let other = self.rng.below(self.nodes.len() as u64) as usize;
         let until = self.now + 1 + self.rng.below(8_000);
-        if fault == Fault::Wiped && !self.wipe(at) {
+        if !self.damage(at, fault) {
             return;
         }
         let fault = match fault {
@@ -579,7 +603,14 @@ impl Cluster {
                 node.disk.fail_operation(later, disk::Fault::Io);
             }
             Fault::PowerLoss => self.stop(at, true),
-            Fault::Wiped => {}
+            Fault::Wiped | Fault::Rot | Fault::RolledBack => {}
+            Fault::Rumour => {
+                let id = self.nodes[other].id;
+                self.nodes[at]
+                    .member
+                    .iter_mut()
+                    .for_each(|member| member.gone(id));
+            }
             Fault::DiskHangs => {
                 self.nodes[at].hangs_until = until;
                 self.nodes[at].disk.hang();

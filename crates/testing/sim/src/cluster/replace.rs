@@ -1,4 +1,5 @@
-//! A simulated operator that replaces members after the loss of their disks.
+//! A simulated operator that replaces members after the loss of their disks, if they do not
+//! repair themselves.
 //!
 //! It removes the old member, adds a new one as a learner, starts it without data, and promotes it
 //! once it has caught up. At each check it runs the next step for one member. Its requests may be
@@ -49,10 +50,13 @@ impl Cluster {
         match (self.nodes[at].state == NodeState::Rejected, listed) {
             (true, Some(_)) => self.change(asked, ConfChangeType::RemoveNode, id, Vec::new()),
             (true, None) => self.add(at, asked, &members),
+            (false, Some(member)) if member.is_learner && self.settings.repairs => {}
             (false, Some(member)) if member.is_learner => self.promote(at, asked),
-            (false, Some(_)) if self.is_known(at) => {
-                self.nodes[at].state = NodeState::Intact;
-                self.replaced += 1;
+            (false, Some(_)) if self.is_known(at) && self.nodes[at].member.is_some() => {
+                // It may have been damaged again meanwhile.
+                self.nodes[at].state = NodeState::Damaged;
+                self.replaced += u64::from(!self.settings.repairs);
+                self.healed.rejoined += u64::from(self.settings.repairs);
             }
             (false, _) => {}
         }

@@ -1,6 +1,7 @@
 //! The settings of a simulated cluster, derived from its seed.
 
 use super::TICK_MS;
+use super::healing::Script;
 use super::network::MessageFaults;
 use std::sync::Arc;
 use tenet_base::Rng;
@@ -44,6 +45,12 @@ pub enum Fault {
     PowerLoss,
     /// A member loses its disk and restarts with an empty one.
     Wiped,
+    /// A bit flips in a file of a member.
+    Rot,
+    /// A member restarts with an earlier copy of its disk.
+    RolledBack,
+    /// A follower is told that the process of a member is gone, which is not true.
+    Rumour,
     /// A disk hangs for a while.
     DiskHangs,
     /// A member is paused for a while.
@@ -54,7 +61,7 @@ pub enum Fault {
 
 impl Fault {
     /// The scheduled faults with their usual weights. The others happen to single messages.
-    pub(super) const EVENTS: [(Fault, u64); 9] = [
+    pub(super) const EVENTS: [(Fault, u64); 12] = [
         (Fault::Split, 4),
         (Fault::Mute, 2),
         (Fault::Bridge, 2),
@@ -64,6 +71,9 @@ impl Fault {
         (Fault::DiskHangs, 3),
         (Fault::Paused, 3),
         (Fault::Transfer, 3),
+        (Fault::Rot, 8),
+        (Fault::RolledBack, 4),
+        (Fault::Rumour, 1),
     ];
 }
 
@@ -85,6 +95,10 @@ pub struct Settings {
     pub(super) aims_faults: bool,
     /// A known bug: members that start without data vote at once, without asking the others.
     pub trusts_newcomers: bool,
+    /// Members repair themselves. Otherwise an operator replaces those that lose their disks.
+    pub repairs: bool,
+    /// The only fault, instead of random ones.
+    pub(super) script: Option<Script>,
     /// A planted corruption: the hashes of the member at this position are wrong.
     pub corrupt: Option<usize>,
     /// The leader decides the cluster version; the members may be of two versions.
@@ -132,6 +146,8 @@ impl Settings {
             disks_fail,
             aims_faults: SplitMix64::new(seed ^ 0xa13d).below(3) == 0,
             trusts_newcomers: false,
+            repairs: SplitMix64::new(seed ^ 0x4ea1).below(5) > 0,
+            script: None,
             corrupt: None,
             decides_version,
             compacts: SplitMix64::new(seed ^ 0xc09a).below(2) == 1,
@@ -139,6 +155,25 @@ impl Settings {
             requests,
             faults,
             weights,
+        }
+    }
+
+    /// The settings of three members under load, with no other fault than that of a script.
+    #[must_use]
+    pub fn scripted(seed: u64, script: Script) -> Self {
+        Settings {
+            members: 3,
+            steps: 9_000,
+            flush: (20, 20),
+            disks_fail: false,
+            aims_faults: false,
+            repairs: true,
+            script: Some(script),
+            compacts: false,
+            is_throttled: false,
+            requests: 20,
+            weights: [0; Fault::EVENTS.len()],
+            ..Settings::from_seed(seed)
         }
     }
 
@@ -169,6 +204,8 @@ impl Settings {
             initial_cluster_token: "simulated".to_owned(),
             joins: None,
             force_new_cluster: false,
+            repairs: self.repairs,
+            scrub_pause_ms: 1_000,
             election_ticks: 10,
             tick_ms: TICK_MS,
             initial_tick_advance: true,

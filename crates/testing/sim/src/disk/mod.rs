@@ -346,6 +346,7 @@ impl SimDisk {
             path: path.clone(),
             reason: reason.to_owned(),
             no_space: false,
+            is_data_lost: false,
         }
     }
 
@@ -394,6 +395,7 @@ impl SimDisk {
             path: path.clone(),
             reason,
             no_space: false,
+            is_data_lost: false,
         })
     }
 }
@@ -511,6 +513,7 @@ fn read_error(operation: &'static str, path: &FilePath, error: FsError) -> DiskE
         path: path.clone(),
         reason: error.text().to_owned(),
         no_space: error == FsError::NoSpace,
+        is_data_lost: false,
     }
 }
 

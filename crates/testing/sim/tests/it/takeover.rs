@@ -45,6 +45,8 @@ fn options() -> tenet_member::Options {
         initial_cluster_token: "t".to_owned(),
         joins: None,
         force_new_cluster: false,
+        repairs: true,
+        scrub_pause_ms: 3_600_000,
         election_ticks: 10,
         tick_ms: 100,
         initial_tick_advance: true,

@@ -22,8 +22,8 @@ use crate::invocation::{Invocation, Session};
 use crate::tree::{Command, Run, Section};
 
 pub(super) static COMMAND: Command = Command {
-    long: "Looks at all members: leader, alarms, space, lag, disks, clocks, versions, certificates,\n\
-           backups. The exit code is 0 if nothing has to be done now, and 1 otherwise.",
+    long: "Looks at all members: leader, alarms, repairs, space, lag, disks, clocks, versions,\n\
+           certificates, backups. The exit code is 0 if nothing has to be done now, and 1 otherwise.",
     run: Run::Now(run),
     is_own: true,
     ..Command::new(
@@ -145,6 +145,14 @@ async fn ask(member: Member, client: Option<Client>) -> Seen {
         None => Err("it has not started yet".to_owned()),
         Some(client) => match metrics(&client).await {
             Err(reason) => Err(reason),
+            Ok(page) if page.is_out_of_service() => {
+                let status = Err("it is out of service".to_owned());
+                return Seen {
+                    member,
+                    status,
+                    page,
+                };
+            }
             Ok(page) => client
                 .status()
                 .await

@@ -10,6 +10,7 @@ use tenet_proto::etcdserverpb::{
 };
 
 use super::get::is_serializable;
+use super::member_join::{REPLACE, TOKEN};
 use crate::display::{Answer, Change};
 use crate::failure::{Exit, Failure};
 use crate::flags::CONSISTENCY;
@@ -32,7 +33,7 @@ flag!(
 );
 
 pub(super) static COMMAND: Command = Command {
-    commands: &[&ADD, &REMOVE, &UPDATE, &LIST, &PROMOTE],
+    commands: &[&ADD, &REMOVE, &UPDATE, &LIST, &PROMOTE, &REPLACE, &TOKEN],
     run: Run::Help,
     ..Command::new(
         "member",
@@ -85,7 +86,7 @@ pub(super) static MOVE_LEADER: Command = Command {
     )
 };
 
-fn bad(text: impl Into<String>) -> Failure {
+pub(super) fn bad(text: impl Into<String>) -> Failure {
     Failure::new(Exit::BadArgs, text)
 }
 
@@ -98,7 +99,7 @@ fn member_id(invocation: &Invocation) -> Result<u64, Failure> {
         .map_err(|error| bad(format!("bad member ID arg ({error}), expecting ID in Hex")))
 }
 
-fn peer_urls(invocation: &Invocation) -> Result<Vec<String>, Failure> {
+pub(super) fn peer_urls(invocation: &Invocation) -> Result<Vec<String>, Failure> {
     match invocation.settings.text(&PEER_URLS) {
         "" => Err(bad("member peer urls not provided")),
         urls => Ok(urls.split(',').map(|url| url.trim().to_owned()).collect()),

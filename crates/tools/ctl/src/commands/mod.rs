@@ -15,6 +15,7 @@ mod get;
 mod lease;
 mod lock;
 mod member;
+mod member_join;
 mod mirror;
 mod put;
 mod restore_keys;

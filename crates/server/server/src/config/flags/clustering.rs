@@ -39,6 +39,43 @@ pub static INITIAL_CLUSTER_TOKEN: Flag = Flag::new(
 )
 .in_file();
 
+/// Members of the cluster to join. Not a flag of etcd.
+pub static JOIN: Flag = Flag::new(
+    "join",
+    Kind::Urls { also: &[""] },
+    "",
+    "Peer URLs of a running cluster, which a member without data joins. With --initial-cluster, that \
+     cluster is founded if all its members answer that they have no data.",
+)
+.in_file();
+
+/// The right to join. Not a flag of etcd.
+pub static JOIN_TOKEN: Flag = Flag::new(
+    "join-token",
+    Kind::Text,
+    "",
+    "Token from \"tenet ctl member token\", for --join without a peer certificate.",
+)
+.in_file();
+
+/// Whether a member repairs itself. Not a flag of etcd.
+pub static REPAIR: Flag = Flag::new(
+    "repair",
+    Kind::Bool,
+    "true",
+    "Get damaged or lost data from the other members, and tell them of changed peer URLs.",
+)
+.in_file();
+
+/// Whether a learner is a read replica. Not a flag of etcd.
+pub static LEARNER_READS: Flag = Flag::new(
+    "learner-reads",
+    Kind::Bool,
+    "false",
+    "Serve linearizable reads, watches and log-ins as a learner too.",
+)
+.in_file();
+
 /// Advertised client URLs.
 pub static ADVERTISE_CLIENT_URLS: Flag = Flag::new(
     "advertise-client-urls",
@@ -255,6 +292,10 @@ pub static FLAGS: &[&Flag] = &[
     &INITIAL_CLUSTER,
     &INITIAL_CLUSTER_STATE,
     &INITIAL_CLUSTER_TOKEN,
+    &JOIN,
+    &JOIN_TOKEN,
+    &REPAIR,
+    &LEARNER_READS,
     &ADVERTISE_CLIENT_URLS,
     &DISCOVERY_TOKEN,
     &DISCOVERY_ENDPOINTS,

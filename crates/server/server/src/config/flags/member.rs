@@ -152,6 +152,16 @@ pub static PRELOAD_BYTES: Flag = Flag::new(
 )
 .in_file();
 
+/// The pause between two scrubs. Not a flag of etcd.
+pub static SCRUB_INTERVAL: Flag = Flag::new(
+    "scrub-interval",
+    Kind::Duration,
+    "1h0m0s",
+    "Pause between two passes that read the store and the WAL back and check them. The first begins \
+     after this time, or after a minute.",
+)
+.in_file();
+
 /// Storage quota.
 pub static QUOTA_BACKEND_BYTES: Flag = Flag::new(
     "quota-backend-bytes",
@@ -321,6 +331,7 @@ pub static FLAGS: &[&Flag] = &[
     &MAX_WALS,
     &MEMORY_MLOCK,
     &PRELOAD_BYTES,
+    &SCRUB_INTERVAL,
     &QUOTA_BACKEND_BYTES,
     &BACKEND_BBOLT_FREELIST_TYPE,
     &BACKEND_BATCH_INTERVAL,
