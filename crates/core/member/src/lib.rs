@@ -97,7 +97,7 @@ pub use space::{SpaceReport, first_segment, spare_bytes};
 pub use store_jobs::{Abandoned, JobResult, JobRunner, KeeperError, StoreJob};
 pub use tokens::{IssuedToken, Tokens};
 pub use unread::UnreadValues;
-pub use v2_store::members_of;
+pub use v2_store::{decode_entry as decode_v2_entry, members_of};
 pub use waiter::{Outcome, Waiter};
 pub use watch::{
     LongEvents, LongResponses, Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession,

@@ -81,7 +81,7 @@ fn set_unusual(list: &mut Vec<u32>, rest: Range<usize>, number: u32, usual: impl
 
 /// The directory of a finished segment.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub struct Directory {
     first: Rev,
     /// The number of main revisions from the first to the last, both included. Kept beside `first`,
     /// so that a search need not read the last slot.
@@ -175,12 +175,13 @@ impl Directory {
 
     /// The range of record `at` in the segment's data.
     #[inline]
-    pub(crate) fn span(&self, at: usize) -> Range<usize> {
+    pub fn span(&self, at: usize) -> Range<usize> {
         span(&self.ends, at)
     }
 
+    /// The revision of record `at`.
     #[inline]
-    pub(crate) fn rev(&self, at: usize) -> Rev {
+    pub fn rev(&self, at: usize) -> Rev {
         self.revs.get(self.first, at)
     }
 
@@ -191,7 +192,7 @@ impl Directory {
 
     /// The CRC-32C of record `at`.
     #[inline]
-    pub(crate) fn crc(&self, at: usize) -> u32 {
+    pub fn crc(&self, at: usize) -> u32 {
         self.ends[at].crc
     }
 

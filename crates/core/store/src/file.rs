@@ -77,7 +77,8 @@ pub fn parse_name(name: &str) -> Option<(FileKind, FileId)> {
     Some((kind, FileId::parse(digits)?))
 }
 
-pub(crate) const HEADER_BYTES: u64 = 32;
+/// The offset of the first record in a segment.
+pub const HEADER_BYTES: u64 = 32;
 const FOOTER_BYTES: usize = 48;
 const MAGIC: [u8; 8] = *b"TENETSG\x01";
 /// Bytes that are collected for one write.
@@ -273,7 +274,7 @@ pub(crate) fn announce_directory(view: &dyn DiskView, dir: &FilePath, meta: &Seg
 }
 
 /// Checks that a file is there, with the length that `meta` describes.
-pub(crate) fn check_len(
+pub fn check_len(
     view: &dyn DiskView,
     path: &FilePath,
     meta: &SegmentMeta,
@@ -291,7 +292,7 @@ pub(crate) fn check_len(
 
 /// Reads the directory of a file that has passed [`check_len`]. It must be the one that `meta` describes.
 /// `read` takes an offset and a length.
-pub(crate) fn read_directory(
+pub fn read_directory(
     read: impl Fn(u64, usize) -> Result<Bytes, DiskError>,
     path: &FilePath,
     meta: &SegmentMeta,

@@ -40,6 +40,7 @@ mod view;
 use bytes::Bytes;
 pub use error::{ReadError, ReadMode};
 pub use file::{FileId, FileKind, SegmentMeta, parse_name, path};
+pub use file::{HEADER_BYTES, check_len, read_directory};
 pub use hints::HintOf;
 pub use job::{Chunks, Done, Job, SideContents};
 pub use manifest::{Cut, IndexFile, Manifest, SideFile, is_commit};
