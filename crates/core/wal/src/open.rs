@@ -272,7 +272,10 @@ pub fn read(view: &dyn DiskView, dir: &FilePath, from: From) -> Result<Log, WalE
         },
         From::Newest | From::At(..) => find_position(view, dir, &segments, from)?,
     };
-    let chosen = choose(dir, &segments, start.index)?;
+    let chosen = match from {
+        From::Oldest => 0,
+        From::Newest | From::At(..) => choose(dir, &segments, start.index)?,
+    };
     let segments = &segments[chosen..];
     let mut replay = Replay::new(base_of(segments[0]), Some(start.index.get()));
     let end = scan(view, dir, segments, &mut replay)?;
