@@ -229,6 +229,24 @@ impl State {
     }
 }
 
+/// The members in a tables file, for a store whose other files may be damaged.
+///
+/// # Errors
+/// If the file is damaged or incomplete.
+pub fn stored_members(
+    config: &Config,
+    path: &FilePath,
+    bytes: &[u8],
+) -> Result<Vec<crate::Member>, RecoverError> {
+    let mut source = Source {
+        path,
+        bytes,
+        offset: 0,
+    };
+    let tables = read_tables(config, &mut source)?;
+    Ok(tables.members.iter().cloned().collect())
+}
+
 /// The file of the tables as they are now. It is encoded while its chunks are taken.
 fn chunks(tables: &Tables) -> impl Iterator<Item = Bytes> + use<> {
     let all = Bucket::BEFORE_KEYS

@@ -42,7 +42,7 @@ pub use applied::{Applied, ConfApplied, Fatal, Response};
 pub use auth::{Access, Auth, Authorized, Checks, Grants, ROOT, Requester, logged_out};
 pub use check::{check_delete_range, check_put, check_range, check_range_stream, check_txn};
 pub use counts::Counts;
-pub use durable::{HashJob, RecoverError};
+pub use durable::{HashJob, RecoverError, stored_members};
 pub use export::{Export, ExportJob, TableBucket};
 pub use failure::ReadFailure;
 pub use identity::{added_member_id, bootstrap_member_id, cluster_id};

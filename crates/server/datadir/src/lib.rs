@@ -3,10 +3,12 @@
 //! [`DataDir`] opens it for a start, and takes it over if it is etcd's. [`RestoreTarget`] writes a
 //! new one from a snapshot, and [`migrate_to_etcd`] hands one back to etcd. Each way has a plan
 //! without I/O, which the simulator can crash at every step, and a part that runs the plan.
+//! [`inspect()`] only reads.
 
 mod error;
 mod etcd_directory;
 mod from_etcd;
+mod inspect;
 mod lock;
 mod migration;
 mod new_cluster;
@@ -16,6 +18,10 @@ mod to_etcd;
 
 pub use error::{RestoreError, StartError};
 pub use etcd_directory::EtcdDirectory;
+pub use inspect::{
+    Check, Damage, DirectoryKind, Ids, InspectError, Inspection, KnownMember, LogState, Part,
+    Replayed, Stored, inspect,
+};
 pub use migration::MigrateError;
 pub use new_cluster::{NewCluster, NewDirectory};
 pub use prepare::is_initialized;

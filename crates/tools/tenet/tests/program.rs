@@ -6,6 +6,8 @@ mod audit;
 mod bench;
 #[path = "program/descriptors.rs"]
 mod descriptors;
+#[path = "program/inspect.rs"]
+mod inspect;
 #[path = "program/lab.rs"]
 mod lab;
 #[path = "program/log_level.rs"]

@@ -154,6 +154,17 @@ pub(super) static MIGRATE: &[&Flag] = &[
     &FORCE,
 ];
 
+flag!(
+    QUICK,
+    "quick",
+    Bool,
+    "false",
+    "Read only what a start reads, instead of checking every byte."
+);
+
+/// The flags of `inspect`.
+pub(super) static INSPECT: &[&Flag] = &[&WAL_DIR, &QUICK];
+
 /// The flags of `snapshot restore`.
 pub(super) static RESTORE: &[&Flag] = &[
     &DATA_DIR,

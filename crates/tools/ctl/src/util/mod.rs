@@ -16,6 +16,7 @@ mod flags;
 mod format;
 mod hashkv;
 mod import;
+mod inspect;
 mod migrate;
 mod restore;
 mod status;
@@ -37,6 +38,7 @@ pub(crate) static ROOT: Command = Command {
         &SNAPSHOT,
         &defrag::COMMAND,
         &hashkv::COMMAND,
+        &inspect::COMMAND,
         &migrate::COMMAND,
         &COMPLETION,
         &VERSION,
