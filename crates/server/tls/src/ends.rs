@@ -4,10 +4,12 @@ use crate::certificate::{Facts, revoked_serials};
 use crate::error::TlsError;
 use crate::files::TlsFiles;
 use crate::pair::{Pair, contents};
+use crate::verify::Verifier;
 use crate::{ClientStream, ServerStream, san, suites, verify};
+use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::NoServerSessionStorage;
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{ClientConfig, ConfigBuilder, ServerConfig, WantsVerifier};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,7 +27,10 @@ const TLS_REFUSED_BYTES_MAX: u64 = 1024 * 1024;
 /// Accepts TLS connections.
 #[derive(Clone)]
 pub struct ServerTls {
-    acceptor: TlsAcceptor,
+    builder: ConfigBuilder<ServerConfig, WantsVerifier>,
+    pair: Arc<Pair>,
+    callers: Option<Verifier>,
+    protocols: Vec<Vec<u8>>,
     revoked: Option<PathBuf>,
     check_caller_address: bool,
 }
@@ -46,16 +51,14 @@ impl ServerTls {
         let pair = files.pair.as_ref().ok_or(TlsError::NoPair)?;
         let pair = Pair::open(pair, &provider)?;
         let callers = verify::client_verifier(files, &provider)?;
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let builder = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&suites::versions(files)?)
-            .map_err(|error| TlsError::Setup(error.to_string()))?
-            .with_client_cert_verifier(callers)
-            .with_cert_resolver(Arc::new(pair));
-        // Sessions are not resumed, because the certificate may have expired or been revoked since.
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
+            .map_err(|error| TlsError::Setup(error.to_string()))?;
         Ok(ServerTls {
-            acceptor: TlsAcceptor::from(Arc::new(config)),
+            builder,
+            pair: Arc::new(pair),
+            callers,
+            protocols: Vec::new(),
             revoked: files.revoked.clone(),
             check_caller_address: files.check_caller_address,
         })
@@ -64,10 +67,25 @@ impl ServerTls {
     /// The same settings with these protocols for ALPN, in order of preference.
     #[must_use]
     pub fn speaking(mut self, protocols: &[&str]) -> ServerTls {
-        let mut config = ServerConfig::clone(self.acceptor.config());
-        config.alpn_protocols = names(protocols);
-        self.acceptor = TlsAcceptor::from(Arc::new(config));
+        self.protocols = names(protocols);
         self
+    }
+
+    /// The acceptor for one connection, which names the authorities that are trusted now.
+    fn acceptor(&self) -> TlsAcceptor {
+        let builder = match &self.callers {
+            Some(callers) => self
+                .builder
+                .clone()
+                .with_client_cert_verifier(callers.for_handshake()),
+            None => self.builder.clone().with_no_client_auth(),
+        };
+        let mut config = builder.with_cert_resolver(self.pair.clone());
+        config.alpn_protocols.clone_from(&self.protocols);
+        // Sessions are not resumed, because the certificate may have expired or been revoked since.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        TlsAcceptor::from(Arc::new(config))
     }
 
     /// Does the handshake, and checks the client. `caller` is its IP address, if it has one.
@@ -82,7 +100,7 @@ impl ServerTls {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let handshake = self.acceptor.accept(socket).into_fallible();
+        let handshake = self.acceptor().accept(socket).into_fallible();
         let handshake = timeout(Duration::from_secs(TLS_HANDSHAKE_SECONDS), handshake).await;
         let stream = match handshake {
             Ok(Ok(stream)) => stream,
@@ -169,10 +187,12 @@ impl ClientTls {
             .map_err(|error| TlsError::Setup(error.to_string()))?
             .dangerous()
             .with_custom_certificate_verifier(called);
-        let config = match pair {
+        let mut config = match pair {
             Some(pair) => config.with_client_cert_resolver(Arc::new(pair)),
             None => config.with_no_client_auth(),
         };
+        // A resumed session would skip the check against the authorities that are trusted now.
+        config.resumption = Resumption::disabled();
         Ok(ClientTls {
             connector: TlsConnector::from(Arc::new(config)),
             name: files.server_name.clone(),

@@ -1,16 +1,17 @@
 //! TLS for clients and members: loads certificates, reloads changed ones, makes self-signed ones,
 //! and verifies the other end.
 //!
-//! The rules are etcd's. Certificate and key are checked for changes at every handshake, so
-//! replaced files take effect without a restart. Authorities are read once. The revocation list is
-//! read for every connection. One set of files configures both ends, since a member of a cluster is
-//! a server and a client.
+//! The rules are etcd's. Certificate, key and authorities are checked for changes at every handshake,
+//! so replaced files take effect without a restart. The revocation list is read for every
+//! connection. One set of files configures both ends, since a member of a cluster is a server and a
+//! client.
 //!
 //! Invariants: every setting is in force, or an error at the start. A file that becomes invalid
-//! later only fails the handshakes that need it. Certificates from clients are parsed as untrusted
-//! input. Nothing here knows what runs over a connection.
+//! later only fails the handshakes that need it; a file of authorities fails none. Certificates from
+//! clients are parsed as untrusted input. Nothing here knows what runs over a connection.
 
 mod adapted;
+mod authorities;
 mod certificate;
 mod client_flags;
 mod ends;
@@ -23,6 +24,7 @@ mod suites;
 mod trust;
 mod verify;
 
+pub use authorities::authority_expiry_unix_s;
 pub use client_flags::ClientFlags;
 pub use ends::{ClientTls, ServerTls, client_name};
 pub use error::{TlsError, reason_of};

@@ -2,31 +2,31 @@
 //! allow.
 
 use crate::adapted::Adapted;
+use crate::authorities::Authorities;
 use crate::certificate::Facts;
 use crate::error::{TlsError, rustls_error};
 use crate::files::{Allowed, TlsFiles};
-use crate::trust::{Trusted, Usage};
+use crate::trust::Usage;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
 };
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use std::sync::Arc;
 use webpki::EndEntityCert;
 
-/// The verifier for clients.
+/// The verifier for clients; `None` if they need no certificate.
 pub(crate) fn client_verifier(
     files: &TlsFiles,
     provider: &CryptoProvider,
-) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+) -> Result<Option<Verifier>, TlsError> {
     match (&files.trusted_ca, files.client_cert_auth) {
-        (Some(_), _) => Ok(Arc::new(Verifier::new(files, provider)?)),
+        (Some(_), _) => Verifier::new(files, provider).map(Some),
         // Anybody can get a certificate from the authorities of the system.
         (None, true) => Err(TlsError::NoAuthority),
-        (None, false) => Ok(WebPkiClientVerifier::no_client_auth()),
+        (None, false) => Ok(None),
     }
 }
 
@@ -42,9 +42,10 @@ pub(crate) fn server_verifier(
 }
 
 /// Verifies servers and clients.
-#[derive(Debug)]
-struct Verifier {
-    trusted: Trusted,
+#[derive(Clone, Debug)]
+pub(crate) struct Verifier {
+    authorities: Arc<Authorities>,
+    /// The names of the authorities, which a server sends so that clients can choose a certificate.
     names: Vec<DistinguishedName>,
     allowed: Allowed,
     algorithms: WebPkiSupportedAlgorithms,
@@ -52,12 +53,19 @@ struct Verifier {
 
 impl Verifier {
     fn new(files: &TlsFiles, provider: &CryptoProvider) -> Result<Verifier, TlsError> {
-        let trusted = Trusted::read(files.trusted_ca.as_deref())?;
         Ok(Verifier {
-            names: trusted.names(),
-            trusted,
+            authorities: Arc::new(Authorities::open(files.trusted_ca.as_deref())?),
+            names: Vec::new(),
             allowed: files.allowed.clone(),
             algorithms: provider.signature_verification_algorithms,
+        })
+    }
+
+    /// The verifier for one client. rustls borrows the names, so they cannot change under it.
+    pub(crate) fn for_handshake(&self) -> Arc<dyn ClientCertVerifier> {
+        Arc::new(Verifier {
+            names: self.authorities.current().names(),
+            ..self.clone()
         })
     }
 
@@ -119,7 +127,8 @@ impl ClientCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let algorithms = self.algorithms.all;
-        self.trusted
+        self.authorities
+            .current()
             .check(certificate, between, now, Usage::Client, algorithms)?;
         self.check_allowed(certificate)?;
         Ok(ClientCertVerified::assertion())
@@ -160,7 +169,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let algorithms = self.algorithms.all;
-        self.trusted
+        self.authorities
+            .current()
             .check(certificate, between, now, Usage::Server, algorithms)?;
         check_name(certificate, name)?;
         self.check_allowed(certificate)?;

@@ -10,7 +10,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use tenet_tls::{
     Allowed, ClientTls, PairFiles, SelfSigned, ServerTls, TlsError, TlsFiles, TlsVersion,
-    make_self_signed,
+    authority_expiry_unix_s, make_self_signed,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -309,6 +309,95 @@ async fn replaced_files_apply_from_the_next_handshake() {
     assert!(!accepted().await);
     std::fs::write(authority.path("m.key"), good).unwrap();
     assert!(accepted().await);
+}
+
+/// Whether each end accepts the other, if only that end has the file `trusted`.
+struct Trusting {
+    as_server: (ServerTls, ClientTls),
+    as_client: (ServerTls, ClientTls),
+}
+
+impl Trusting {
+    fn new(authority: &Authority, trusted: &std::path::Path) -> Trusting {
+        let mut files = authority.issue("m", "m", &["127.0.0.1"], 1);
+        let (server, client) = both(&files);
+        files.trusted_ca = Some(trusted.to_owned());
+        let (trusting_server, trusting_client) = both(&files);
+        Trusting {
+            as_server: (trusting_server, client),
+            as_client: (server, trusting_client),
+        }
+    }
+
+    async fn accepts(&self) -> [bool; 2] {
+        let (served, _) = meet(&self.as_server.0, &self.as_server.1, "127.0.0.1").await;
+        let (_, called) = meet(&self.as_client.0, &self.as_client.1, "127.0.0.1").await;
+        [served.is_ok(), called.is_ok()]
+    }
+}
+
+#[tokio::test]
+async fn authorities_are_added_and_removed_at_both_ends_and_a_bad_file_changes_nothing() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let (old_pem, new_pem) = (old.issuer.pem(), new.issuer.pem());
+    let path = old.path("trusted.pem");
+    std::fs::write(&path, &old_pem).unwrap();
+    let (of_old, of_new) = (Trusting::new(&old, &path), Trusting::new(&new, &path));
+    let bundle = format!("{new_pem}{old_pem}");
+    let for_windows = format!("\u{feff}{}", new_pem.replace('\n', "\r\n"));
+    for (text, trusts_old, trusts_new) in [
+        (Some(&*old_pem), true, false),
+        (Some(""), true, false),
+        (Some(&bundle[..100]), true, false),
+        (Some(&bundle[..new_pem.len() + 100]), true, false),
+        (None, true, false),
+        (Some(&*bundle), true, true),
+        (Some(&*for_windows), false, true),
+        (Some("no certificate"), false, true),
+    ] {
+        match text {
+            Some(text) => std::fs::write(&path, text).unwrap(),
+            None => std::fs::remove_file(&path).unwrap(),
+        }
+        assert_eq!(of_old.accepts().await, [trusts_old; 2], "{text:?}");
+        assert_eq!(of_new.accepts().await, [trusts_new; 2], "{text:?}");
+    }
+}
+
+#[test]
+fn the_first_authority_to_end_counts_and_an_ended_one_only_if_it_is_needed() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, own) = (
+        directory.path().join("ca.pem"),
+        directory.path().join("own.pem"),
+    );
+    let year = |year| date_time_ymd(year, 1, 1);
+    let pem = |name: &str, end| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.not_after = year(end);
+        params
+            .self_signed(&KeyPair::generate().unwrap())
+            .unwrap()
+            .pem()
+    };
+    for (authorities, issuer, expected) in [
+        (&[("a", 2040), ("b", 2035)][..], "a", 2035),
+        (&[("a", 2040), ("b", 2020)], "a", 2040),
+        (&[("a", 2040), ("b", 2020)], "b", 2020),
+        (&[("b", 2040), ("b", 2020)], "b", 2040),
+        (&[("a", 2010), ("b", 2020)], "c", 2020),
+    ] {
+        let bundle = authorities.iter().map(|(name, end)| pem(name, *end));
+        std::fs::write(&path, String::from_iter(bundle)).unwrap();
+        std::fs::write(&own, pem(issuer, 2031)).unwrap();
+        let end = authority_expiry_unix_s(&path, Some(&own), year(2030).unix_timestamp());
+        assert_eq!(
+            end.unwrap(),
+            year(expected).unix_timestamp(),
+            "{authorities:?}"
+        );
+    }
 }
 
 #[tokio::test]
