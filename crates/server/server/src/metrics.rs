@@ -1,13 +1,12 @@
 //! The metrics that only the server knows: of its peers, certificates and feature gates.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use tenet_api::metrics::{Collectors, Page};
 use tenet_node::Peers;
 
 use crate::config::{Feature, ServerConfig};
+use crate::expiry::Expiry;
 
 /// Adds them to the page.
 pub(crate) fn add(config: &ServerConfig, peers: &Arc<Peers>, collectors: &mut Collectors) {
@@ -30,26 +29,8 @@ pub(crate) fn health(config: &ServerConfig) -> Collectors {
 }
 
 fn add_certificates(config: &ServerConfig, collectors: &mut Collectors) {
-    let tls = [("client", &config.client_tls), ("peer", &config.peer_tls)];
-    let named = tls.into_iter();
-    let certificates: Vec<(&str, PathBuf)> = named
-        .filter_map(|(listener, tls)| Some((listener, tls.certificate()?.to_owned())))
-        .collect();
-    collectors.add(move |page| collect_certificates(&certificates, page));
-}
-
-fn collect_certificates(certificates: &[(&str, PathBuf)], page: &mut Page) {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    let now_s = now.map_or(0.0, |now| now.as_secs_f64());
-    for (listener, path) in certificates {
-        // A file that cannot be read fails the handshakes, which are logged.
-        if let Ok(end_s) = tenet_tls::expiry_unix_s(path) {
-            let days = (end_s as f64 - now_s) / 86_400.0;
-            let name = "tenet_tls_certificate_days_left";
-            page.gauges(name, "Days until the end of a certificate.")
-                .row(&[("listener", listener)], days);
-        }
-    }
+    let expiry = Expiry::of(config);
+    collectors.add(move |page| expiry.collect(page));
 }
 
 fn collect_features(features: &[Feature], page: &mut Page) {

@@ -49,6 +49,13 @@ pub(crate) fn for_clients(config: &ServerConfig) -> Result<Option<ServerTls>, Tl
             url,
         );
     }
+    if config.auth.is_initial && !(flags.client_cert_auth && urls.iter().any(|url| url.is_tls())) {
+        return Err(TlsError::Setup(
+            "--initial-auth creates root without a password, so nobody could log in: add \
+             --client-cert-auth and an https URL in --listen-client-urls"
+                .to_owned(),
+        ));
+    }
     let mut all = urls.iter().copied().chain(&config.listen_metrics_urls);
     if !all.any(Url::is_tls) {
         return Ok(None);

@@ -435,9 +435,26 @@ fn files(seen: &Seen) -> Option<Finding> {
     )
 }
 
-/// The certificates of a member that end soon.
+/// The certificates and trusted authorities of a member that end soon.
 fn certificates(seen: &Seen) -> Vec<Finding> {
-    let name = "tenet_tls_certificate_days_left";
+    let own = ending(
+        seen,
+        "tenet_tls_certificate_days_left",
+        "the certificate",
+        "Replace the files. They are read again without a restart.",
+    );
+    let trusted = ending(
+        seen,
+        "tenet_tls_authority_days_left",
+        "a trusted authority",
+        "Add a new authority to the file, replace the certificates, then remove the old authority \
+         (tenet init --renew-authority). No restart is needed.",
+    );
+    own.into_iter().chain(trusted).collect()
+}
+
+/// The findings of one metric of days left.
+fn ending(seen: &Seen, name: &str, subject: &str, advice: &'static str) -> Vec<Finding> {
     let soon = seen
         .page
         .family(name)
@@ -455,8 +472,8 @@ fn certificates(seen: &Seen) -> Vec<Finding> {
         };
         finding(
             weight,
-            format!("the certificate of {} for {whom} {what}", seen.name()),
-            "Replace the files. They are read again without a restart.",
+            format!("{subject} of {} for {whom} {what}", seen.name()),
+            advice,
         )
     });
     told.collect()
@@ -641,6 +658,10 @@ mod tests {
         expect(
             &with("tenet_tls_certificate_days_left{listener=\"peer\"} 3.5"),
             &["for peers ends in 4 days"],
+        );
+        expect(
+            &with("tenet_tls_authority_days_left{listener=\"client\"} -1"),
+            &["CRITICAL: a trusted authority of m2 (http://m2:2379) for clients has ended"],
         );
         expect(
             &with("process_start_time_seconds 352800\netcd_server_leader_changes_seen_total 50"),

@@ -17,7 +17,7 @@ const NEEDED: [&str; 10] = [
     "tenet_client_connections_",
     "tenet_snapshot_age_seconds",
     "tenet_time_seconds",
-    "tenet_tls_certificate_days_left",
+    "tenet_tls_",
 ];
 
 /// The lines of a metrics page that findings depend on.

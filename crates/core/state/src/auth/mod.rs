@@ -89,6 +89,12 @@ impl Auth {
         self.enabled
     }
 
+    /// Whether authentication was ever enabled.
+    #[must_use]
+    pub fn was_enabled(&self) -> bool {
+        self.was_enabled
+    }
+
     /// The auth revision: the number of changes, plus one.
     #[must_use]
     pub fn revision(&self) -> u64 {

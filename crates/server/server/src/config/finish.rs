@@ -287,6 +287,7 @@ fn auth_settings(settings: &Settings) -> AuthSettings {
     AuthSettings {
         token: settings.text(&auth::AUTH_TOKEN).to_owned(),
         token_ttl: Duration::from_secs(ttl_s),
+        is_initial: settings.bool(&auth::INITIAL_AUTH),
         bcrypt_cost: if BCRYPT_COSTS.contains(&cost) {
             cost as u32
         } else {

@@ -48,10 +48,25 @@ pub(super) fn read(path: &str) -> Result<Read, Failure> {
         take_text(&mut settings, name, &text).map_err(Failure::Stop)?;
     }
     adjust(&mut settings);
+    if settings.bool(&security::CONFIG_RELATIVE_PATHS) {
+        resolve_paths(&mut settings, path);
+    }
     Ok(Read {
         settings,
         unknown: decoded.unknown,
     })
+}
+
+/// Puts the directory of the file before each relative path.
+fn resolve_paths(settings: &mut Settings, file: &str) {
+    let dir = std::path::Path::new(file).with_file_name("");
+    let all = flags::GROUPS.iter().flat_map(|group| group.flags);
+    for flag in all.filter(|flag| flag.is_path && matches!(flag.kind, Kind::Text)) {
+        if !settings.text(flag).is_empty() {
+            let path = dir.join(settings.text(flag)).display().to_string();
+            settings.put(flag, Value::Text(path), Source::File);
+        }
+    }
 }
 
 fn read_document(path: &str) -> Result<yaml::Node, String> {

@@ -187,6 +187,8 @@ pub struct AuthSettings {
     pub token_ttl: Duration,
     /// Cost of new password hashes.
     pub bcrypt_cost: u32,
+    /// Whether authentication is enabled at the start, unless it ever was.
+    pub is_initial: bool,
 }
 
 /// Who may open the pages for browsers.

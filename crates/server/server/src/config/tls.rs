@@ -106,6 +106,12 @@ impl TlsFlags {
         (!self.certificate.is_empty()).then(|| Path::new(&self.certificate))
     }
 
+    /// The file of the trusted authorities, if one is given.
+    #[must_use]
+    pub fn trusted_ca(&self) -> Option<&Path> {
+        (!self.trusted_ca.is_empty()).then(|| Path::new(&self.trusted_ca))
+    }
+
     /// Whether a certificate or a key is given.
     #[must_use]
     pub fn is_given(&self) -> bool {

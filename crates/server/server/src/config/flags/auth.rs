@@ -26,6 +26,15 @@ pub static AUTH_TOKEN_TTL: Flag = Flag::new(
     "Time after which an unused token expires, in seconds.",
 )
 .in_file();
+/// `--initial-auth`.
+pub static INITIAL_AUTH: Flag = Flag::new(
+    "initial-auth",
+    Kind::Bool,
+    "false",
+    "Create the user root without a password and enable authentication, unless the cluster has ever \
+     had it enabled. Needs --client-cert-auth: root logs in by certificate.",
+)
+.in_file();
 
 /// The flags of this group.
-pub static FLAGS: &[&Flag] = &[&AUTH_TOKEN, &BCRYPT_COST, &AUTH_TOKEN_TTL];
+pub static FLAGS: &[&Flag] = &[&AUTH_TOKEN, &BCRYPT_COST, &AUTH_TOKEN_TTL, &INITIAL_AUTH];

@@ -257,6 +257,16 @@ pub static CONSOLE: Flag = Flag::new(
 )
 .in_file();
 
+/// Whether the paths in a configuration file are relative to that file.
+pub static CONFIG_RELATIVE_PATHS: Flag = Flag::new(
+    "config-relative-paths",
+    Kind::Bool,
+    "false",
+    "In a configuration file: the paths of certificates, keys and data directories are relative to \
+     that file, instead of the working directory.",
+)
+.in_file();
+
 /// The flags of this group.
 pub static FLAGS: &[&Flag] = &[
     &CERT_FILE,
@@ -280,6 +290,7 @@ pub static FLAGS: &[&Flag] = &[
     &SELF_SIGNED_CERT_VALIDITY,
     &PEER_CRL_FILE,
     &PEER_SKIP_CLIENT_SAN_VERIFICATION,
+    &CONFIG_RELATIVE_PATHS,
     &CIPHER_SUITES,
     &CORS,
     &HOST_WHITELIST,

@@ -65,10 +65,11 @@ fn every_flag_of_etcd_is_declared_once() {
     let names: BTreeSet<&str> = all_flags().map(|flag| flag.name).collect();
     assert_eq!(all_flags().count(), names.len());
     let past = all_flags().filter(|flag| flag.hidden).count();
-    // Four flags are Tenet's own: --console, --audit-log, --audit-log-events and --preload-bytes.
+    // Tenet's own flags: --console, --audit-log, --audit-log-events, --preload-bytes, --initial-auth
+    // and --config-relative-paths.
     assert_eq!(
         (names.len() - past, past),
-        (113 + 4, 15 + flags::former::FLAGS.len())
+        (113 + 6, 15 + flags::former::FLAGS.len())
     );
 }
 
