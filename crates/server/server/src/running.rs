@@ -7,7 +7,7 @@ use crate::listeners::{self, Listeners, Opened, PeerListeners};
 use crate::member::{self, Started, texts};
 use crate::pages::ServedPages;
 use crate::spans::Spans;
-use crate::{audit, log, metrics, security};
+use crate::{audit, initial_auth, log, metrics, security};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +87,7 @@ impl<'a> Running<'a> {
             tracer: spans.clone().map(|spans| spans as Arc<dyn Tracer>),
         };
         tokio::spawn(node.clone().keep_timeline());
+        tokio::spawn(crate::expiry::Expiry::of(config).warn_daily());
         let front = Front::new(node.clone(), calls);
         tokio::spawn(compact_when_due(front.clone()));
         let mut options = serve_options(config, &node, connections_max, client_tls);
@@ -123,7 +124,7 @@ impl<'a> Running<'a> {
         });
         loop {
             tokio::select! {
-                () = self.node.ready() => return Ok(None),
+                () = initial_auth::ready(self.config, &self.node) => return Ok(None),
                 // Serve clients already: health checks and status report the reason, and a survivor
                 // of a lost quorum has the data for serializable reads and a snapshot.
                 () = &mut is_waiting, if self.clients.is_some() => {
