@@ -70,7 +70,8 @@ pub(crate) const PLAN: &[Plan] = &[
     row("tools", "ctl", "client, datadir, kubernetes, doctor", "etcdctl and etcdutl"),
     row("tools", "bench", "client, cli, http2, process", "the load generator"),
     row("tools", "up", "client, cli, process", "supervises a local cluster"),
-    row("tools", "tenet", "server, web, ctl, bench, up", "the binary: picks the program by name"),
+    row("tools", "init", "cli", "writes the certificates and configuration files of a cluster"),
+    row("tools", "tenet", "server, web, ctl, bench, up, init", "the binary: picks the program by name"),
 ];
 
 /// The row of a crate.

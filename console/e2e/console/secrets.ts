@@ -1,4 +1,4 @@
-// The certificates of docs/operate/tls.md and the key of docs/operate/tokens.md, and browsers that present a certificate.
+// Certificates, the key of docs/operate/tokens.md, and browsers that present a certificate.
 // It needs openssl, and for Firefox certutil and pk12util.
 
 import { execFileSync } from "node:child_process";

@@ -6,6 +6,8 @@ mod audit;
 mod bench;
 #[path = "program/descriptors.rs"]
 mod descriptors;
+#[path = "program/init.rs"]
+mod init;
 #[path = "program/inspect.rs"]
 mod inspect;
 #[path = "program/lab.rs"]
