@@ -19,6 +19,8 @@ enum Program {
     Ctl,
     Util,
     Bench,
+    Init,
+    Recover,
     Up,
     Lab,
     Version,
@@ -41,9 +43,10 @@ fn main() -> ExitCode {
 
 fn run(program: Program, args: Vec<OsString>, called_as: &str) -> ExitCode {
     match program {
-        Program::Server | Program::Lab => {
+        Program::Server | Program::Lab | Program::Recover => {
             match args.into_iter().map(OsString::into_string).collect() {
                 Ok(args) if program == Program::Lab => lab(args),
+                Ok(args) if program == Program::Recover => tenet_server::recover::main(&args),
                 Ok(args) => tenet_server::main(args, called_as),
                 Err(arg) => not_utf8(&arg),
             }
@@ -51,6 +54,7 @@ fn run(program: Program, args: Vec<OsString>, called_as: &str) -> ExitCode {
         Program::Ctl => tenet_ctl::main(args),
         Program::Util => tenet_ctl::util_main(args),
         Program::Bench => tenet_bench::main(args),
+        Program::Init => tenet_init::main(args),
         Program::Up => tenet_up::main(args),
         Program::Version => version(),
     }
@@ -82,6 +86,8 @@ fn pick(called_as: &str, first: Option<&str>) -> (Program, bool) {
         Some("bench") => (Program::Bench, true),
         Some("version") => (Program::Version, true),
         Some("util") => (Program::Util, true),
+        Some("recover") => (Program::Recover, true),
+        Some("init") => (Program::Init, true),
         Some("up") => (Program::Up, true),
         Some("lab") => (Program::Lab, true),
         _ => (Program::Server, false),
@@ -118,6 +124,8 @@ mod tests {
             ("tenet", Some("bench"), (Program::Bench, true)),
             ("tenet", Some("version"), (Program::Version, true)),
             ("tenet", Some("lab"), (Program::Lab, true)),
+            ("tenet", Some("recover"), (Program::Recover, true)),
+            ("tenet", Some("init"), (Program::Init, true)),
             ("tenet", Some("up"), (Program::Up, true)),
             ("etcd", Some("ctl"), (Program::Server, false)),
             ("etcdctl", Some("version"), (Program::Ctl, false)),

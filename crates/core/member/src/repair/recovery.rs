@@ -79,7 +79,8 @@ pub enum Objection {
 
 impl Recovery {
     /// Chooses among `survivors`. The best has the latest last entry, by term before index, as in an
-    /// election: a longer log of an earlier term may lack acknowledged writes.
+    /// election: a longer log of an earlier term may lack acknowledged writes. One with values
+    /// that it cannot read would fail to copy its state.
     ///
     /// # Errors
     /// If the quorum is not lost, or it is not known which survivor is best.
@@ -93,7 +94,7 @@ impl Recovery {
         let usable = usable.filter(|one| !one.members.is_empty());
         let best = usable
             .clone()
-            .max_by_key(|one| (one.log.last, !one.is_damaged, one.id()));
+            .max_by_key(|one| (!one.is_damaged, one.log.last, one.id()));
         let (best, keeps) = best
             .and_then(|one| Some((one, one.identity?)))
             .ok_or(Objection::NoData)?;
@@ -152,11 +153,17 @@ impl Recovery {
         is_quorum || peers.any(Standing::is_leader)
     }
 
+    /// The file of the order in a data directory.
+    #[must_use]
+    pub fn path() -> FilePath {
+        Layout::new().member.join("recovery")
+    }
+
     /// Leaves the order in the data directory.
     #[must_use]
     pub fn write(&self) -> Vec<DiskOp> {
         write(
-            &path(),
+            &Recovery::path(),
             serde_json::to_vec(self).expect("numbers and texts always encode"),
         )
     }
@@ -164,7 +171,7 @@ impl Recovery {
     /// Removes the order from the data directory.
     #[must_use]
     pub fn withdraw() -> Vec<DiskOp> {
-        remove(&path())
+        remove(&Recovery::path())
     }
 
     /// The order in a data directory, if there is one.
@@ -172,12 +179,12 @@ impl Recovery {
     /// # Errors
     /// If it cannot be read.
     pub fn read(view: &dyn DiskView) -> Result<Option<Recovery>, BootError> {
-        let Some(len) = view.len(&path())? else {
+        let Some(len) = view.len(&Recovery::path())? else {
             return Ok(None);
         };
-        let read = serde_json::from_slice(&view.read_at(&path(), 0, len as usize)?);
+        let read = serde_json::from_slice(&view.read_at(&Recovery::path(), 0, len as usize)?);
         read.map(Some)
-            .map_err(|error| failed(format!("{} is damaged: {error}", path())))
+            .map_err(|error| failed(format!("{} is damaged: {error}", Recovery::path())))
     }
 
     /// Builds the recovered state from the data directory. Returns its flush, unless an earlier attempt
@@ -282,10 +289,6 @@ fn check(survivors: &[Standing]) -> Result<(), Objection> {
     Ok(())
 }
 
-fn path() -> FilePath {
-    Layout::new().member.join("recovery")
-}
-
 fn failed(error: impl ToString) -> BootError {
     BootError::Recovery(error.to_string())
 }
@@ -308,7 +311,7 @@ fn replay(
     if Identity::from(log.metadata) != identity {
         return Err(failed(format!(
             "{} is meant for member {}",
-            path(),
+            Recovery::path(),
             identity.member
         )));
     }
