@@ -98,7 +98,7 @@ impl DataDir {
         let writes = LateWrites::default();
         let scratch = self.scratch(&writes).map_err(failed)?;
         match recovery.carry_out(&disk, options, scratch)? {
-            Some(flush) => self
+            Some((_state, flush)) => self
                 .flush(flush, Recovery::withdraw(), &writes)
                 .map_err(failed),
             None => Ok(self.run(Recovery::withdraw())?),

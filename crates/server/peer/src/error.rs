@@ -56,9 +56,13 @@ impl CallError {
     pub(crate) fn is_closed(&self) -> bool {
         match self {
             CallError::Connect(error) => error.kind() == io::ErrorKind::ConnectionRefused,
-            CallError::Status { text, .. } => text.starts_with(tenet_proto::OUT_OF_SERVICE),
-            _ => false,
+            other => other.is_out_of_service(),
         }
+    }
+
+    /// Whether a process has answered that it repairs its data, or waits for a cluster.
+    pub(crate) fn is_out_of_service(&self) -> bool {
+        matches!(self, CallError::Status { text, .. } if text.starts_with(tenet_proto::OUT_OF_SERVICE))
     }
 
     /// Converts an error of the HTTP library, with its source.

@@ -104,7 +104,8 @@ fn log_rejection(contact: &Contact, kind: Kind, log_limit: &mut LogLimit, error:
         error,
         CallError::Status { .. } | CallError::Removed | CallError::Answer(_) | CallError::Tls(_)
     );
-    if is_answer && log_limit.should_log(error.to_string()) {
+    // A peer that repairs itself has a log of its own, and is counted as inactive here.
+    if is_answer && !error.is_out_of_service() && log_limit.should_log(error.to_string()) {
         tracing::warn!(
             "stream-reader-type" = kind.name(),
             "local-member-id" = %contact.shared.options.local,

@@ -278,7 +278,10 @@ impl Cluster {
                 "{} is a learner that has caught up, and does not vote yet",
                 seen.name()
             ),
-            format!("{} member promote {:x}", self.program, seen.member.id),
+            format!(
+                "Unless it is a read replica:\n{} member promote {:x}",
+                self.program, seen.member.id
+            ),
         )
     }
 
@@ -340,14 +343,13 @@ impl Cluster {
             ),
         };
         let url = self.voters().find_map(|seen| seen.member.peer_urls.first());
-        let scheme = url.and_then(|url| url.split(':').next()).unwrap_or("http");
         finding(
             Weight::Advice,
             what,
             format!(
-                "Have three or five. A further one starts as a learner:\n\
-                 {} member add NAME --learner --peer-urls {scheme}://HOST:2380",
-                self.program
+                "Have three or five. Start a further one with its own name and URLs, and:\n\
+                 --join {}",
+                url.map_or("URL", String::as_str)
             ),
         )
     }

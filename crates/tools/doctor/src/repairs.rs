@@ -74,12 +74,15 @@ pub(crate) fn repairs(seen: &Seen) -> Vec<Finding> {
         .iter()
         .filter_map(|(is_done, what)| is_done.then_some(*what))
         .collect();
-    found.extend((found.is_empty() && !done.is_empty()).then(|| Finding {
-        weight: Weight::Advice,
-        what: format!("{name} has repaired itself: it {}", done.join(", and ")),
-        remedy: "Check its disk. Its log and the file \"repairs\" in its data directory say what was \
-                 wrong. Damaged files were set aside there as *.damaged, and can be removed."
-            .to_owned(),
+    found.extend((found.is_empty() && !done.is_empty()).then(|| {
+        Finding {
+            weight: Weight::Advice,
+            what: format!("{name} has repaired itself: it {}", done.join(", and ")),
+            remedy:
+                "Check its disk; its log says what was wrong. What it has set aside in its data \
+                 directory (*.damaged) can be removed."
+                    .to_owned(),
+        }
     }));
     found
 }

@@ -19,6 +19,8 @@ mod acks;
 mod appends;
 mod catching_up;
 mod failover;
+#[cfg(test)]
+mod failover_tests;
 mod held_commits;
 mod leader_contact;
 mod proposals;

@@ -28,10 +28,14 @@ mod applicant;
 mod applicant_tests;
 mod diagnosis;
 pub mod files;
+#[cfg(test)]
+mod fixtures;
 pub mod journal;
 mod promises;
 mod protocol;
 pub mod recovery;
+#[cfg(test)]
+mod recovery_tests;
 pub mod succession;
 #[cfg(test)]
 mod succession_tests;

@@ -187,8 +187,8 @@ impl Recovery {
             .map_err(|error| failed(format!("{} is damaged: {error}", Recovery::path())))
     }
 
-    /// Builds the recovered state from the data directory. Returns its flush, unless an earlier attempt
-    /// has completed that. Values wait in `scratch`. The caller must have run [`Booted::prepare`](crate::Booted)
+    /// Builds the recovered state from the data directory. Returns it with its flush, unless an earlier
+    /// attempt has completed that. Values wait in `scratch` for as long as the state is kept. The caller must have run [`Booted::prepare`](crate::Booted)
     /// before, and withdraws the order afterwards.
     ///
     /// # Errors
@@ -198,7 +198,7 @@ impl Recovery {
         view: &dyn DiskView,
         options: &Options,
         scratch: Box<dyn Scratch>,
-    ) -> Result<Option<StoreJob>, BootError> {
+    ) -> Result<Option<(State, StoreJob)>, BootError> {
         let (mut old, term) = replay(view, options, self.keeps)?;
         let cluster = old.views().load().cluster.clone();
         if self
@@ -227,7 +227,9 @@ impl Recovery {
             .find(|member| member.id == self.keeps.member);
         let applied = (old.applied().0.next(), term.max(self.term).next());
         let beginning = self.beginning(own.ok_or(BootError::NothingToKeep)?, &removed, applied);
-        Ok(Some(StoreJob::install(&mut import.finish(beginning), &old)))
+        let mut state = import.finish(beginning);
+        let flush = StoreJob::install(&mut state, &old);
+        Ok(Some((state, flush)))
     }
 
     fn beginning(

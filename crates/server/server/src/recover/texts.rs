@@ -16,7 +16,9 @@ pub(super) fn names<'a>(members: impl IntoIterator<Item = &'a Member>) -> String
         true => shown(&member.name),
         false => member.id.to_string(),
     };
-    members.into_iter().map(name).collect::<Vec<_>>().join(", ")
+    let mut names: Vec<String> = members.into_iter().map(name).collect();
+    names.sort_unstable();
+    names.join(", ")
 }
 
 /// The survivors, and the URLs of the other members.

@@ -15,7 +15,9 @@ use tenet_member::founding::founding_identity;
 use tenet_member::repair::files::{self, Part};
 use tenet_member::repair::succession::{Next, Right};
 use tenet_member::repair::{Applicant, Data, Entrant, Founding, Plan, Standing, diagnose};
-use tenet_member::{Identity, JobResult, JobRunner, Options, Receiver, boot, is_initialized};
+use tenet_member::{
+    Identity, JobResult, JobRunner, Options, Receiver, StoreJob, boot, is_initialized,
+};
 use tenet_state::{Version, bootstrap_member_id};
 
 pub(super) fn url_of(at: usize) -> String {
@@ -30,7 +32,8 @@ impl Cluster {
             joins: self.nodes[at].joins,
             ..self.settings.options(at, self.now)
         };
-        let Some(data) = self.examine(at, &options) else {
+        let examined = self.recover(at, &options);
+        let Some(data) = examined.and_then(|()| self.examine(at, &options)) else {
             return;
         };
         let (others, silent) = self.survey(at);
@@ -239,7 +242,7 @@ impl Cluster {
         None
     }
 
-    fn run_ops(&mut self, at: usize, ops: Vec<DiskOp>) -> Option<()> {
+    pub(super) fn run_ops(&mut self, at: usize, ops: Vec<DiskOp>) -> Option<()> {
         self.nodes[at].disk.submit(Token(u64::MAX), ops);
         self.complete(at).map(drop)
     }
@@ -325,6 +328,11 @@ impl Cluster {
         let mut state = state.expect("it was just made");
         self.nodes[at].disk.run_now(&drafts.take_ops());
         let (flush, last) = files::finish_rebuild(&mut state, identity, options);
+        self.flush(at, flush, last)
+    }
+
+    /// Writes a store, and then runs the `last` operations.
+    pub(super) fn flush(&mut self, at: usize, flush: StoreJob, last: Vec<DiskOp>) -> Option<()> {
         let mut runner = JobRunner::of_new_directory();
         let mut result = runner
             .start(flush, &mut self.nodes[at].disk)

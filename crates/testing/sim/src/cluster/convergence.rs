@@ -77,7 +77,7 @@ impl Cluster {
         self.compare_at_last();
     }
 
-    fn rounds(&mut self, otherwise: &str, done: impl Fn(&mut Cluster) -> bool) {
+    pub(super) fn rounds(&mut self, otherwise: &str, done: impl Fn(&mut Cluster) -> bool) {
         for _ in 0..ROUNDS_MAX {
             self.settle();
             self.introduce_newcomers();

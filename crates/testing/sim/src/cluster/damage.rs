@@ -155,6 +155,7 @@ impl Cluster {
                 let progress = member.frontend().progress();
                 !member.is_newcomer() && progress.is_published() && progress.lost_values() == 0
             });
+            let is_well = is_well && !self.fenced.contains(&node.id);
             if node.state == NodeState::Damaged && node.rot.is_empty() && is_well {
                 node.state = NodeState::Intact;
             }

@@ -64,7 +64,7 @@ impl Cluster {
         }
     }
 
-    fn leads(&self, at: usize) -> bool {
+    pub(super) fn leads(&self, at: usize) -> bool {
         let member = self.nodes[at].member.as_ref();
         member
             .is_some_and(|member| member.frontend().progress().leader() == Some(self.nodes[at].id))

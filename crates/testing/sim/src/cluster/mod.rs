@@ -19,6 +19,7 @@ mod healing;
 mod network;
 mod newcomers;
 mod oversight;
+mod recovery;
 mod replace;
 mod settings;
 
@@ -41,6 +42,7 @@ use tenet_state::{Version, bootstrap_member_id, cluster_id};
 
 pub use damage::Harm;
 pub use healing::{Healed, Script};
+pub use recovery::lose_quorum;
 pub use settings::{Fault, Settings};
 
 /// Heartbeat interval. A step is a millisecond.
@@ -141,6 +143,8 @@ pub struct Cluster {
     heals_at: u64,
     is_script_played: bool,
     healed: Healed,
+    /// The members that a recovery gives up.
+    fenced: Vec<MemberId>,
     /// The highest promise that each member has made.
     promised: BTreeMap<MemberId, Promise>,
     clients: Clients,
@@ -214,6 +218,7 @@ impl Cluster {
             heals_at: 0,
             is_script_played: false,
             healed: Healed::default(),
+            fenced: Vec::new(),
             promised: BTreeMap::new(),
             clients: Clients::default(),
             oversight: Oversight::new(settings.seed, settings.members),

@@ -5,4 +5,5 @@
 mod drafts;
 mod takeover;
 mod wal_crashes;
+mod wal_scrub;
 mod wal_work;

@@ -18,7 +18,7 @@ const OPTIONS: Options = Options {
     segment_bytes: 2_000,
 };
 
-fn dir() -> FilePath {
+pub(crate) fn dir() -> FilePath {
     FilePath::new("member/wal")
 }
 
@@ -170,6 +170,11 @@ impl Work {
         };
         let step = work.step(opened.repair, Vec::new(), before);
         (work, step)
+    }
+
+    /// The end of what was written.
+    pub(crate) fn extent(&self) -> wal::Extent {
+        self.writer.extent()
     }
 
     /// `count` random steps.

@@ -12,6 +12,7 @@ fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
     let (mut delayed, mut rests) = (0, 0);
     let (mut answered, mut lost, mut events, mut terms, mut installed) = (0, 0, 0, 0, 0);
     let (mut refused, mut replaced, mut compared) = (0, 0, 0);
+    let mut healed = [0; 5];
     for seed in 0..SEEDS {
         let run = play(seed);
         assert!(
@@ -28,6 +29,15 @@ fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
         refused += run.refused;
         replaced += run.replaced;
         compared += run.compared;
+        let one = run.healed;
+        let counts = [
+            one.fetched,
+            one.logs,
+            one.rebuilt,
+            one.rejoined,
+            one.interrupted,
+        ];
+        (0..5).for_each(|at| healed[at] += counts[at]);
         for (fault, count) in run.faults {
             *faults.entry(fault).or_default() += count;
         }
@@ -44,10 +54,14 @@ fn clusters_keep_their_promises_through_everything_that_goes_wrong() {
         "too little throttling: {delayed} delays, {rests} rests"
     );
     assert!(installed > SEEDS, "too few snapshots: {installed}");
-    assert!(refused > 0, "no member came back without its disk");
+    assert!(
+        healed.iter().all(|count| *count > 0),
+        "not every repair ran: {healed:?}"
+    );
+    assert!(refused > 0, "no operator had to replace a member");
     assert_eq!(replaced, refused, "not all were replaced");
     assert!(compared > 10 * SEEDS, "too few comparisons: {compared}");
-    assert_eq!(faults.len(), 14, "not every fault happened: {faults:?}");
+    assert_eq!(faults.len(), 17, "not every fault happened: {faults:?}");
 }
 
 /// Without the check for lost disks, clusters violate their guarantees: so it is needed.

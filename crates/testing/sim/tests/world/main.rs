@@ -9,6 +9,7 @@ mod determinism;
 mod faults;
 mod follower;
 mod full_disk;
+mod healing;
 mod histories;
 mod leases;
 mod power_loss;
