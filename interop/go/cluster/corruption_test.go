@@ -18,14 +18,21 @@ import (
 )
 
 // TestACorruptMemberIsDetected changes one value in the data that the last of three members starts
-// with. Each of the three corruption checks must find it.
+// with. Each of the three corruption checks must find it. Tenet then rebuilds its store, unless its
+// repairs are off.
 func TestACorruptMemberIsDetected(t *testing.T) {
 	binary, err := server.Binary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, last := range []struct{ name, binary string }{{"alike", binary}, {"in etcd", etcd(t)}} {
+	for _, last := range []struct {
+		name, binary string
+		flags        []string
+	}{{"alike", binary, noRepairs(t)}, {"in etcd", etcd(t), nil}} {
 		binaries := []string{binary, binary, last.binary}
+		differing := func(t *testing.T, binaries []string, flags ...string) *server.Cluster {
+			return differing(t, binaries, append(flags, last.flags...)...)
+		}
 		t.Run(last.name+"/of everything", func(t *testing.T) {
 			c := differing(t, binaries, "--corrupt-check-time", "1s", "--feature-gates", "CompactHashCheck=false")
 			// The check may find it before it is ready, and then it never is.
@@ -64,6 +71,34 @@ func TestACorruptMemberIsDetected(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAMemberWhoseHashDiffersRebuildsItsStoreWithoutAnAlarm(t *testing.T) {
+	own := tenet(t)
+	for _, flags := range [][]string{{"--corrupt-check-time", "1s"}, {"--feature-gates", "InitialCorruptCheck=true"}} {
+		t.Run(flags[1], func(t *testing.T) {
+			c := differing(t, []string{own, own, own}, flags...)
+			must(t, c.Members[2].Launch())
+			says(t, c.Members[2], "rebuilt the store")
+			healed(t, c)
+			wantNoAlarm(t, c.ClientFor(t, 0))
+		})
+	}
+}
+
+func TestTheAlarmOfARemovedMemberEnds(t *testing.T) {
+	own := tenet(t)
+	c := differing(t, []string{own, own, own}, "--corrupt-check-time", "1s", "--repair=false")
+	must(t, c.Members[2].Launch())
+	client, corrupt := c.ClientFor(t, 0), alarmed(t, c)
+	server.Eventually(t, "not removed", func() error {
+		_, err := client.MemberRemove(within(t), corrupt)
+		return err
+	})
+	server.Eventually(t, "writes fail", func() error {
+		_, err := client.Put(within(t), "k", "v")
+		return err
+	})
 }
 
 func launch(t *testing.T, c *server.Cluster, places ...int) {

@@ -41,7 +41,15 @@ func lose(t *testing.T, member *server.Server) {
 	}
 }
 
-func TestAMemberThatLostItsDataMustBeReplaced(t *testing.T) {
+// noRepairs returns the flags with which the server under test repairs nothing.
+func noRepairs(t *testing.T) []string {
+	if os.Getenv("SERVER") == server.Etcd(t) {
+		return nil
+	}
+	return []string{"--repair=false"}
+}
+
+func TestWithoutRepairsAMemberThatLostItsDataMustBeReplaced(t *testing.T) {
 	for _, state := range []string{"new", "existing"} {
 		t.Run(state, func(t *testing.T) {
 			if state == "existing" && filepath.Base(os.Getenv("SERVER")) != "tenet" {
@@ -51,7 +59,7 @@ func TestAMemberThatLostItsDataMustBeReplaced(t *testing.T) {
 			client := c.ClientFor(t, 0, 1)
 			put(t, client, 20, "before")
 			lose(t, c.Members[2])
-			c.SetState(2, state)
+			c.SetState(2, state, noRepairs(t)...)
 			if err := c.Members[2].Launch(); err != nil {
 				t.Fatal(err)
 			}
@@ -94,6 +102,7 @@ func TestLostDataIsNoticedAfterAFullPowerLoss(t *testing.T) {
 	}
 	c := server.ClusterFor(t, 3)
 	put(t, c.ClientFor(t), 20, "before")
+	old := healed(t, c)[2]
 	for _, i := range []int{0, 1} {
 		if err := c.Members[i].Kill(); err != nil {
 			t.Fatal(err)
@@ -108,15 +117,10 @@ func TestLostDataIsNoticedAfterAFullPowerLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	said, err := c.Members[2].EndsByItself()
-	if err != nil {
-		t.Fatal(err)
+	if healed(t, c)[2] == old {
+		t.Error("it has kept its ID")
 	}
-	if !strings.Contains(said, "has already been bootstrapped") {
-		t.Error(said)
-	}
-	put(t, c.ClientFor(t, 0, 1), 20, "after")
-	agree(t, c, 0, 1)
+	wantKeys(t, c.ClientFor(t, 2), "before", 20)
 }
 
 func TestMembersOfANewClusterStartInAnyOrder(t *testing.T) {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"tenet.test/interop/server"
@@ -59,7 +61,7 @@ func moveLeader(cluster *server.Cluster, to int) error {
 	return err
 }
 
-// agree waits until all members have the same hash of their keys at the same revision.
+// agree waits until all members vote, and have the same hash of their keys at the same revision.
 func agree(cluster *server.Cluster) error {
 	last := errors.New("no member was compared")
 	for end := time.Now().Add(agreeTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -80,6 +82,11 @@ func hashesAgree(cluster *server.Cluster) error {
 			return err
 		}
 		defer client.Close()
+		list, err := client.MemberList(ctx)
+		isLearner := func(one *etcdserverpb.Member) bool { return one.IsLearner }
+		if err != nil || len(list.Members) != members || slices.ContainsFunc(list.Members, isLearner) {
+			return fmt.Errorf("member %d lists %v: %w", at, list, err)
+		}
 		revision := int64(0)
 		if first != nil {
 			revision = first.Header.Revision

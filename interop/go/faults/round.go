@@ -1,10 +1,10 @@
 // Package faults tests a cluster of real processes under faults, while clients use all of its
-// members: kills, pauses, hanging disks, clock jumps, and a network of proxies that partitions,
+// members: kills, pauses, hanging disks, clock jumps, damaged disks, and a network of proxies that partitions,
 // blocks one direction, delays and resets connections.
 //
 // The operations of the clients are recorded as a history for other checkers (docs/internals/histories.md).
 // This package checks only that the members stay alive, that each of them serves at the end, and
-// that they have the same data.
+// that all vote and have the same data.
 package faults
 
 import (
@@ -31,16 +31,22 @@ type Config struct {
 	Time   time.Duration
 	// NoLeases leaves leases out of the load (see record.Config).
 	NoLeases bool
-	Out      io.Writer
-	Say      func(format string, args ...any)
+	// Damage adds faults of disks, which only Tenet heals.
+	Damage bool
+	Out    io.Writer
+	Say    func(format string, args ...any)
 }
 
 // Round runs one cluster, from its first start to the comparison of its members.
 func Round(config Config) (report record.Report, err error) {
-	t := &injector{random: rand.New(rand.NewPCG(config.Seed, 7)), clocks: clockLibrary()}
+	t := &injector{random: rand.New(rand.NewPCG(config.Seed, 7)), clocks: clockLibrary(), kinds: kinds}
 	t.network = newNetwork(t.dialer)
 	defer t.network.end()
 	setup := server.Setup{Binaries: config.Binaries[:], Folder: config.Folder, Flags: t.flags(), Front: t.network.front}
+	if config.Damage {
+		t.kinds = slices.Concat(kinds, damaging)
+		setup.Flags = append(setup.Flags, "--scrub-interval", "1s")
+	}
 	if t.clocks != "" {
 		setup.Wrap = func(folder string) []string { return ownClock(t.clocks, folder) }
 	}

@@ -29,8 +29,10 @@ type kind struct {
 	weight int
 	// network marks faults that need the network for themselves. The others need only their member.
 	network bool
-	begin   func(t *injector, at int, last time.Duration) error
-	end     func(t *injector, at int) error
+	// damages marks faults that damage a disk, and alone those that no other may overlap.
+	damages, alone bool
+	begin          func(t *injector, at int, last time.Duration) error
+	end            func(t *injector, at int) error
 }
 
 var kinds = []kind{
@@ -58,6 +60,9 @@ type injector struct {
 	clocks string
 	random *rand.Rand
 	disks  [members]*disk
+	// kinds are the faults of this round, and damaged the places of those that have hit a disk.
+	kinds   []kind
+	damaged []int
 
 	lock sync.Mutex
 	// busy marks members with a running fault. The last place stands for the network.
@@ -76,12 +81,24 @@ func (t *injector) inject(run *record.Recorder) error {
 		if aimed := t.random.IntN(2) == 0; aimed {
 			at = leader(t.cluster, at)
 		}
+		if kind.damages && len(t.damaged) == damagesMax {
+			continue
+		}
+		if kind.damages && len(t.damaged) > 0 {
+			at = t.damaged[0]
+		}
+		if kind.alone {
+			under.Wait()
+		}
 		place := at
 		if kind.network {
 			place = members
 		}
 		if !t.take(place) {
 			continue
+		}
+		if kind.damages {
+			t.damaged = append(t.damaged, at)
 		}
 		under.Go(func() {
 			defer t.leave(place)
@@ -92,6 +109,9 @@ func (t *injector) inject(run *record.Recorder) error {
 				}
 			}
 		})
+		if kind.alone {
+			under.Wait()
+		}
 	}
 	under.Wait()
 	select {
@@ -114,8 +134,8 @@ func (t *injector) injectOne(kind kind, at int, last time.Duration) error {
 // weights draws the frequencies of a round: it leaves some kinds out and prefers others, so that
 // rounds differ (swarm testing, Groce et al. 2012).
 func (t *injector) weights() []int {
-	weights := make([]int, len(kinds))
-	for i, kind := range kinds {
+	weights := make([]int, len(t.kinds))
+	for i, kind := range t.kinds {
 		weights[i] = kind.weight * []int{0, 1, 1, 3}[t.random.IntN(4)]
 		if kind.name == "set the clock" && t.clocks == "" {
 			weights[i] = 0
@@ -133,7 +153,7 @@ func (t *injector) draw(weights []int) kind {
 	drawn := t.random.IntN(total)
 	for i, weight := range weights {
 		if drawn < weight {
-			return kinds[i]
+			return t.kinds[i]
 		}
 		drawn -= weight
 	}

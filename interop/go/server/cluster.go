@@ -74,6 +74,12 @@ func (c *Cluster) SetState(at int, state string, more ...string) {
 	c.Members[at].options.Flags = append(c.flagsOf(at, state), more...)
 }
 
+// SetFlags replaces all flags of a member but those for its addresses and data. It has no
+// --initial-cluster then.
+func (c *Cluster) SetFlags(at int, flags ...string) {
+	c.Members[at].options.Flags = append([]string{"--initial-cluster="}, flags...)
+}
+
 // Setup describes a cluster that is independent of a test.
 type Setup struct {
 	// Binaries are the programs of the members.

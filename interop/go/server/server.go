@@ -165,6 +165,13 @@ func (s *Server) peerScheme() string {
 // PeerAddress returns the host and port where the server listens for other members.
 func (s *Server) PeerAddress() string { return s.peer }
 
+// Move gives the next start another peer address.
+func (s *Server) Move() (err error) {
+	s.peer, err = freeAddress()
+	s.front = s.peer
+	return err
+}
+
 // Folder returns the folder with the data and the log.
 func (s *Server) Folder() string { return s.options.Folder }
 

@@ -92,8 +92,10 @@ func run(seed uint64, length time.Duration, out string, mixed bool) error {
 		return err
 	}
 	defer file.Close()
+	// Without damage, other faults overlap more often.
+	damage := !mixed && filepath.Base(chosen[0]) != "etcd" && seed%3 != 0
 	report, err := faults.Round(faults.Config{
-		Binaries: chosen, Folder: folder, Seed: seed, Time: length, NoLeases: mixed, Out: file,
+		Binaries: chosen, Folder: folder, Seed: seed, Time: length, NoLeases: mixed, Damage: damage, Out: file,
 		Say: func(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) },
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ type measured struct {
 	parts int
 }
 
-func asEtcd(etcd faults.Gaps) (median, worst float64) { return etcd.Median, etcd.Worst }
+func halfOfEtcd(etcd faults.Gaps) (median, worst float64) { return etcd.Median / 2, etcd.Worst }
 
 func atMost(ms float64) func(faults.Gaps) (median, worst float64) {
 	return func(faults.Gaps) (float64, float64) { return ms, ms }
@@ -36,11 +36,11 @@ func measure(times int) error {
 	var wrong error
 	fmt.Printf("%-24s %-6s %10s %10s   without a successful write\n", "", "", "median ms", "worst ms")
 	for _, one := range []measured{
-		{faults.Killed(), asEtcd, 1},
+		{faults.Killed(), atMost(150), 1},
 		{faults.Paused(), atMost(4 * electionMS), 4},
 		{faults.Hung(), atMost(4 * electionMS), 4},
 		{faults.HandedOver(), atMost(100), 2},
-		{faults.Stopped(), atMost(200), 4},
+		{faults.Stopped(), halfOfEtcd, 2},
 	} {
 		reference, err := one.of("etcd", etcd, times)
 		if err != nil {

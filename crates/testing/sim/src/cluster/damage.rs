@@ -1,4 +1,4 @@
-//! Damages the disks of members: flips a bit in a file, empties a disk, or puts an older copy back.
+//! Damages the disks of members: flips a bit or spoils a sector in a file, empties a disk, or puts an older copy back.
 //!
 //! Only a minority is damaged at any time, and only members that all others know. A member that is
 //! being repaired may be damaged again.
@@ -9,11 +9,15 @@ use bytes::Bytes;
 use tenet_base::Rng as _;
 use tenet_base::disk::{DiskView as _, FilePath};
 
+const SECTOR: usize = 512;
+
 /// What happens to a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
     /// A bit flips in a file whose path has this text.
     Flip(&'static str),
+    /// A sector of such a file was never written, or has what was meant for the sector before.
+    Stray(&'static str),
     /// It is replaced by an empty one.
     Wipe,
     /// It is replaced by an earlier copy of itself.
@@ -43,7 +47,11 @@ impl Cluster {
             Fault::Rot | Fault::RolledBack if !self.settings.repairs => false,
             Fault::Rot => {
                 // Most bytes are values.
-                let harm = Harm::FLIPS.get(self.rng.below(9) as usize);
+                let strays = [Harm::Stray(".wal"), Harm::Stray(".segment")];
+                let harm = Harm::FLIPS
+                    .iter()
+                    .chain(&strays)
+                    .nth(self.rng.below(11) as usize);
                 self.harm(at, *harm.unwrap_or(&Harm::Flip(".segment")))
             }
             Fault::RolledBack if self.nodes[at].copy.is_some() => self.harm(at, Harm::RollBack),
@@ -61,7 +69,8 @@ impl Cluster {
             return false;
         }
         let is_done = match harm {
-            Harm::Flip(kind) => self.flip(at, kind),
+            Harm::Flip(kind) => self.flip(at, kind, false),
+            Harm::Stray(kind) => self.flip(at, kind, true),
             Harm::Wipe => {
                 let empty = SimDisk::new(self.settings.seed ^ self.now, Config::default());
                 self.exchange_disk(at, empty)
@@ -117,7 +126,7 @@ impl Cluster {
         true
     }
 
-    fn flip(&mut self, at: usize, kind: &str) -> bool {
+    fn flip(&mut self, at: usize, kind: &str, is_sector: bool) -> bool {
         let node = &mut self.nodes[at];
         let dirs = ["member/wal", "member/store", "member/snap"].map(FilePath::new);
         let in_dir = |dir: &FilePath| {
@@ -134,9 +143,22 @@ impl Cluster {
         let Some(last) = bytes.iter().rposition(|byte| *byte != 0) else {
             return false;
         };
-        let offset = self.rng.below(last as u64 + 1);
-        node.disk.flip_bit(path, offset, self.rng.below(8) as u8);
-        let flipped = node.disk.read_at(path, 0, offset as usize + 1);
+        let (offset, bit) = (self.rng.below(last as u64 + 1) as usize, self.rng.below(8));
+        let sector = offset / SECTOR * SECTOR..(last + 1).min((offset / SECTOR + 1) * SECTOR);
+        let stray = |at: usize| {
+            at.checked_sub(SECTOR)
+                .filter(|_| bit < 4)
+                .map_or(0, |from| bytes[from])
+        };
+        let changes = match is_sector {
+            true => sector.map(|at| (at, bytes[at] ^ stray(at))).collect(),
+            false => vec![(offset, 1 << bit)],
+        };
+        for (at, bits) in &changes {
+            let bits = (0..8).filter(|bit| bits >> bit & 1 == 1);
+            bits.for_each(|bit| node.disk.flip_bit(path, *at as u64, bit));
+        }
+        let flipped = node.disk.read_at(path, 0, changes[changes.len() - 1].0 + 1);
         node.rot.push((path.clone(), flipped.unwrap_or_default()));
         true
     }

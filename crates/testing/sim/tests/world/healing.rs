@@ -65,6 +65,16 @@ fn a_flipped_bit_in_any_file_is_healed_after_a_restart() {
 }
 
 #[test]
+fn a_write_to_the_wrong_place_or_to_none_is_healed() {
+    for restarts in [false, true] {
+        let [_, logs, _, rejoined] = heal(Harm::Stray(".wal"), restarts);
+        assert_eq!(logs + rejoined, 2);
+        let [fetched, _, rebuilt, _] = heal(Harm::Stray(".segment"), restarts);
+        assert!(fetched + rebuilt >= 2);
+    }
+}
+
+#[test]
 fn a_member_with_an_empty_or_an_older_disk_rejoins() {
     for harm in [Harm::Wipe, Harm::RollBack] {
         assert_eq!(heal(harm, true), [0, 0, 0, 2], "{harm:?}");
