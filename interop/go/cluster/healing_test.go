@@ -89,7 +89,7 @@ func keepWriting(t *testing.T, c *server.Cluster, at int) (stop func()) {
 	var writer sync.WaitGroup
 	writer.Go(func() {
 		for ctx.Err() == nil {
-			if _, err := client.Put(within(t), "meanwhile", "v"); err != nil {
+			if _, err := client.Put(ctx, "meanwhile", "v"); err != nil && ctx.Err() == nil {
 				t.Errorf("a write at another member: %v", err)
 				return
 			}
@@ -108,7 +108,9 @@ func hasMetric(member *server.Server, line string) error {
 	}
 	defer answer.Body.Close()
 	if page, err := io.ReadAll(answer.Body); err != nil || !strings.Contains(string(page), "\n"+line+"\n") {
-		return errors.Join(err, fmt.Errorf("no line %s", line))
+		family, _, _ := strings.Cut(line, " ")
+		_, rest, _ := strings.Cut(string(page), "\n"+family)
+		return errors.Join(err, fmt.Errorf("want %s, got%.5s", line, rest))
 	}
 	return nil
 }
@@ -181,7 +183,7 @@ func TestTheScrubHealsRunningMembersWithDamageInDifferentPlaces(t *testing.T) {
 	for at, share := range []float64{0.3, 0.6} {
 		must(t, faults.FlipBit(c.Members[at].DataFolder(), "store/*.segment", share))
 	}
-	must(t, faults.FlipBit(c.Members[2].DataFolder(), "wal/*.wal", 0.5))
+	must(t, faults.FlipBit(c.Members[2].DataFolder(), "wal/*.wal", 0.2))
 	for at, step := range []string{"fetch", "fetch", "log"} {
 		counts(t, c.Members[at], step)
 	}

@@ -114,7 +114,8 @@ func TestAMachineThatIsGoneIsReplacedByOneCommand(t *testing.T) {
 		said, err = ctl(c.Members[0], replace...)
 		return err
 	})
-	c.SetFlags(3, strings.Fields(said[strings.Index(said, "--name="):])...)
+	flags := strings.ReplaceAll(said[strings.Index(said, "--name="):], "'", "")
+	c.SetFlags(3, strings.Fields(flags)...)
 	must(t, next.Launch())
 	healed(t, c, 0, 1, 3)
 	refuses(t, c.Members[2], "permanently removed")

@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	missedClients    = 200
-	missedValueBytes = 300
+	missedClients = 200
 	// Time limit for a member to catch up.
 	backTimeout = 10 * time.Minute
 )
@@ -30,18 +29,32 @@ type Return struct {
 	// Latency of puts to the leader during that time, in milliseconds.
 	PutMedian float64 `json:"put_median_ms"`
 	PutWorst  float64 `json:"put_p999_ms"`
+	// The puts that have failed.
+	PutsFailed int `json:"puts_failed"`
 }
 
+// Way is how a member gets what it has missed.
+type Way string
+
+const (
+	// BySnapshot lets the leader truncate its log.
+	BySnapshot Way = "by snapshot"
+	// ByLog makes the leader keep its whole log.
+	ByLog Way = "by log"
+	// ByRejoin empties the member's disk. It is back when it votes.
+	ByRejoin Way = "by rejoin"
+)
+
 // ComeBack kills a follower of a new cluster, writes the given number of keys, and starts the
-// follower again. With byLog the leader keeps the whole log; otherwise it has to send a snapshot.
-func ComeBack(binary string, missed int, byLog bool) (Return, error) {
+// follower again.
+func ComeBack(binary string, missed, valueBytes int, way Way) (Return, error) {
 	folder, err := os.MkdirTemp("", "back")
 	if err != nil {
 		return Return{}, err
 	}
 	defer os.RemoveAll(folder)
 	flags := []string{"--quota-backend-bytes=8589934592"}
-	if byLog {
+	if way == ByLog {
 		flags = append(flags, fmt.Sprintf("--snapshot-catchup-entries=%d", 2*missed))
 	}
 	cluster, err := server.NewCluster(server.Setup{Binaries: three(binary), Folder: folder, Flags: flags})
@@ -57,12 +70,17 @@ func ComeBack(binary string, missed int, byLog bool) (Return, error) {
 	if err := away.Kill(); err != nil {
 		return Return{}, err
 	}
+	if way == ByRejoin {
+		if err := os.RemoveAll(away.DataFolder()); err != nil {
+			return Return{}, err
+		}
+	}
 	client, err := cluster.Members[at].Client()
 	if err != nil {
 		return Return{}, err
 	}
 	defer client.Close()
-	if err := write(client, missed); err != nil {
+	if err := write(client, missed, valueBytes); err != nil {
 		return Return{}, err
 	}
 	revision, err := server.CurrentRevision(context.Background(), client)
@@ -79,7 +97,7 @@ func ComeBack(binary string, missed int, byLog bool) (Return, error) {
 	found := Return{}
 	for {
 		status, err := statusOf(away)
-		if err == nil && status.Header.Revision >= revision {
+		if err == nil && status.Header.Revision >= revision && !status.IsLearner {
 			break
 		}
 		if time.Since(began) > backTimeout {
@@ -91,12 +109,13 @@ func ComeBack(binary string, missed int, byLog bool) (Return, error) {
 	found.MemoryMiB = int(peak() >> 20)
 	latencies := puts.end()
 	found.PutMedian, found.PutWorst = latencies[len(latencies)/2], latencies[len(latencies)*999/1000]
+	found.PutsFailed = puts.failed
 	return found, nil
 }
 
 // write puts the given number of different keys.
-func write(client *clientv3.Client, count int) error {
-	value := string(bytes.Repeat([]byte("x"), missedValueBytes))
+func write(client *clientv3.Client, count, valueBytes int) error {
+	value := string(bytes.Repeat([]byte("x"), valueBytes))
 	ctx, fail := context.WithCancelCause(context.Background())
 	defer fail(nil)
 	var clients sync.WaitGroup
@@ -119,6 +138,7 @@ type puts struct {
 	stop      context.CancelFunc
 	done      sync.WaitGroup
 	latencies []float64
+	failed    int
 }
 
 func measurePuts(client *clientv3.Client) *puts {
@@ -131,6 +151,8 @@ func measurePuts(client *clientv3.Client) *puts {
 			began := time.Now()
 			if _, err := client.Put(ctx, "meanwhile", "value"); err == nil {
 				p.latencies = append(p.latencies, float64(time.Since(began).Microseconds())/1000)
+			} else if ctx.Err() == nil {
+				p.failed++
 			}
 			<-ticker.C
 		}

@@ -62,24 +62,24 @@ func (t *injector) rollBack(at int, last time.Duration) error {
 // FileKinds has a pattern for each kind of file of a member.
 var FileKinds = []string{"wal/*.wal", "store/*.segment", "store/*.index", "store/*.tables", "store/MANIFEST", "snap/db"}
 
-// FlipBit flips a bit in the last file of a data directory that matches the pattern and has content.
+// FlipBit flips a bit in the file of a data directory that matches the pattern and has the most content.
 // The position is a share of that content, below 1.
 func FlipBit(data, pattern string, share float64) error {
-	paths, err := filepath.Glob(filepath.Join(data, "member", pattern))
-	for last := len(paths) - 1; err == nil && last >= 0; last-- {
-		var content []byte
-		content, err = os.ReadFile(paths[last])
-		// Space that is only reserved is left alone.
-		if content = bytes.TrimRight(content, "\x00"); len(content) == 0 {
-			continue
+	paths, _ := filepath.Glob(filepath.Join(data, "member", pattern))
+	var path string
+	var content []byte
+	for _, other := range paths {
+		// A running member may have removed the file. Space that is only reserved is left alone.
+		all, _ := os.ReadFile(other)
+		if written := bytes.TrimRight(all, "\x00"); len(written) > len(content) {
+			path, content = other, written
 		}
-		file, err := os.OpenFile(paths[last], os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		offset := int64(share * float64(len(content)))
-		_, err = file.WriteAt([]byte{content[offset] ^ 1}, offset)
-		return errors.Join(err, file.Close())
 	}
-	return errors.Join(err, fs.ErrNotExist)
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	offset := int64(share * float64(len(content)))
+	_, err = file.WriteAt([]byte{content[offset] ^ 1}, offset)
+	return errors.Join(err, file.Close())
 }

@@ -31,13 +31,17 @@ func main() {
 	mixed := flag.Bool("mixed", false, "run the real etcd as one or two of the members")
 	interrupt := flag.Int("interrupt", 0, "measure interruptions instead, this many of each kind")
 	missed := flag.Int("missed", 0, "measure a member's return instead, after this many keys were written without it")
+	valueBytes := flag.Int("value-bytes", 300, "size of each value for -missed")
+	wiped := flag.Bool("wiped", false, "with -missed, empty the member's disk, and wait until it votes")
 	flag.Parse()
 	var err error
 	switch {
 	case *interrupt > 0:
 		err = measure(*interrupt)
+	case *missed > 0 && *wiped:
+		err = measureReturn(*missed, *valueBytes, []faults.Way{faults.ByRejoin})
 	case *missed > 0:
-		err = measureReturn(*missed)
+		err = measureReturn(*missed, *valueBytes, []faults.Way{faults.BySnapshot, faults.ByLog})
 	default:
 		err = play(*rounds, *seed, *length, *out, *mixed)
 	}

@@ -70,25 +70,27 @@ func both() (tested, etcd string, err error) {
 	return tested, etcd, nil
 }
 
-// measureReturn measures how a member of each server catches up from a snapshot and from the log.
-func measureReturn(missed int) error {
+// measureReturn measures how a member of each server catches up in each way.
+func measureReturn(missed, valueBytes int, ways []faults.Way) error {
 	tested, etcd, err := both()
 	if err != nil {
 		return err
 	}
-	fmt.Printf("catching up after %d missed writes of 300 B\n", missed)
+	fmt.Printf("catching up after %d missed writes of %d B\n", missed, valueBytes)
 	var wrong error
-	for _, byLog := range []bool{false, true} {
-		how := map[bool]string{false: "by snapshot", true: "by log"}[byLog]
+	for _, how := range ways {
 		for _, one := range [][2]string{{"etcd", etcd}, {"tested", tested}} {
-			found, err := faults.ComeBack(one[1], missed, byLog)
+			if how == faults.ByRejoin && one[1] == etcd {
+				continue
+			}
+			found, err := faults.ComeBack(one[1], missed, valueBytes, how)
 			if err != nil {
 				// If one server fails to return, the other may still succeed.
 				wrong = errors.Join(wrong, fmt.Errorf("%s, %s: %w", one[0], how, err))
 				continue
 			}
-			fmt.Printf("%-12s %-6s %6.1f s, %5d MiB; puts meanwhile: median %.1f ms, p99.9 %.1f ms\n",
-				how, one[0], found.Seconds, found.MemoryMiB, found.PutMedian, found.PutWorst)
+			fmt.Printf("%-12s %-6s %6.1f s, %5d MiB; puts meanwhile: median %.1f ms, p99.9 %.1f ms, %d failed\n",
+				how, one[0], found.Seconds, found.MemoryMiB, found.PutMedian, found.PutWorst, found.PutsFailed)
 		}
 	}
 	return wrong

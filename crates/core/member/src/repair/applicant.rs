@@ -241,6 +241,13 @@ impl Applicant {
         let Some((listed, peer_urls)) = self.listed(best) else {
             return self.unlisted(answers, silent);
         };
+        if let Some(twin) = answers.0.iter().find(|one| peer_urls.contains(&one.source)) {
+            return Plan::Refuse(format!(
+                "another process answers at {}, as a member of this cluster. Give this one a --name \
+                 and --initial-advertise-peer-urls of its own",
+                twin.source
+            ));
+        }
         let has_urls = best.member_at(peer_urls).is_some();
         let is_unused = has_urls && Some(listed.id) != own && !answers.has_run(listed.id);
         let founder = self.founding.as_ref().map(|founding| founding.identity);

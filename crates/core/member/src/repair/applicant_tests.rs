@@ -162,7 +162,9 @@ fn a_removed_member_stays_out_until_it_is_empty_and_told_to_join() {
 #[test]
 fn a_copy_of_a_running_member_does_not_start() {
     let plan = m3(sound()).plan(&[running(1), running(3)], &[]);
-    assert_matches!(plan, Plan::Refuse(why) if why.contains("http://m3:2380"));
+    assert_matches!(plan, Plan::Refuse(why) if why.contains("or a copy of it"));
+    let plan = m3(Data::Empty).plan(&[running(1), running(3)], &[]);
+    assert_matches!(plan, Plan::Refuse(why) if why.contains("answers at http://m3:2380"));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use tenet_base::{MemberId, Revision};
 use tenet_member::Write;
 use tenet_member::corruption::{self, CompactionCheck, HashKv, Verdict, compare_all, outvoted};
 use tenet_member::repair::files::Part;
+use tenet_member::repair::succession::is_placeholder;
 use tenet_member::repair::{Reply, Request};
 use tenet_peer::{Client, HashKvAnswer};
 use tenet_proto::ApiError;
@@ -47,7 +48,7 @@ async fn ask_peers(
         .cluster
         .members
         .iter()
-        .filter(|m| m.id != identity.member && m.has_published())
+        .filter(|m| m.id != identity.member && !is_placeholder(&m.peer_urls))
     {
         let Ok(urls) = parse(&member.peer_urls) else {
             continue;

@@ -255,6 +255,17 @@ impl<'a> Admission<'a> {
         };
         urls.extend(self.desk.callers());
         let mut heard = survey(&self.quick, urls, skipped).await;
+        // The member that the cluster has at these URLs may be alive, and this process its twin.
+        if heard
+            .standings
+            .iter()
+            .any(|one| one.member_at(skipped).is_some())
+        {
+            let known = heard.standings.iter().flat_map(|one| urls_of(&one.members));
+            let others: Vec<String> = known.filter(|url| !skipped.contains(url)).collect();
+            let there = survey(&self.quick, skipped.to_vec(), &others).await;
+            heard.standings.extend(there.standings);
+        }
         heard.standings.retain(|one| !self.repairs().is_own(one));
         heard
     }
