@@ -148,9 +148,9 @@ var (
 func TestADamagedMemberHealsWithItsUsualFlagsWhileTheOthersWrite(t *testing.T) {
 	for _, harm := range []harm{
 		emptying, rollingBack, flipping("wal/*.wal", "rejoin"), flipping("store/MANIFEST", "rebuild"),
-		flipping("store/*.tables", "rebuild"), flipping("store/*.segment", "fetch"),
-		// These need no peer.
-		flipping("store/*.index", ""), flipping("snap/db", ""),
+		flipping("store/*.tables", "rebuild"), flipping("store/*.index", "rebuild"), flipping("store/*.segment", "fetch"),
+		// Nothing reads this file.
+		flipping("snap/db", ""),
 	} {
 		for away, role := range []string{"leader", "follower"} {
 			t.Run(harm.name+"/"+role, func(t *testing.T) {
@@ -224,6 +224,24 @@ func TestARepairGoesOnAfterAKillAtEachStep(t *testing.T) {
 			wantKeys(t, c.ClientFor(t, 2), "before", 120)
 		})
 	}
+}
+
+func TestAMemberThatIsKilledBeforeItsFirstEntryGoesOn(t *testing.T) {
+	c := filled(t)
+	member := c.Prepare(t, tenet(t))
+	server.Eventually(t, "not added", func() error {
+		_, err := c.ClientFor(t, 0).MemberAdd(within(t), []string{member.PeerURL()})
+		return err
+	})
+	// No peer reaches it at first.
+	elsewhere, err := server.FreeAddress()
+	must(t, err)
+	c.SetState(3, "existing", "--listen-peer-urls", "http://"+elsewhere)
+	c.LaunchAdded(t)
+	says(t, member, "now serving peer/client/metrics")
+	c.SetState(3, "existing")
+	must(t, errors.Join(member.Kill(), member.Again()))
+	healed(t, c)
 }
 
 func TestAMemberWithItsLogElsewhereRejoins(t *testing.T) {

@@ -113,6 +113,10 @@ func refusal(err error) (*lines.Answer, error) {
 	case codes.NotFound:
 		return &lines.Answer{Refused: lines.LeaseNotFound}, nil
 	case codes.FailedPrecondition:
+		// A member that has rejoined is a learner at first.
+		if status.Convert(err).Message() == "etcdserver: rpc not supported for learner" {
+			return nil, nil
+		}
 		return &lines.Answer{Refused: lines.LeaseExists}, nil
 	case codes.OutOfRange:
 		if status.Convert(err).Message() == "etcdserver: mvcc: required revision has been compacted" {

@@ -5,7 +5,7 @@
 //! segment that is removed.
 
 use crate::error::WalError;
-use crate::frame::{Kind, parse_record};
+use crate::frame::parse_record;
 use crate::name::{self, SegmentName};
 use crate::payload::Payload;
 use crate::scan::frame_at;
@@ -27,6 +27,9 @@ pub struct Scrub {
     next: Extent,
     /// The running checksum there.
     crc: u32,
+    /// The number of records before it in the segment, and their highest term.
+    records: u64,
+    term: u64,
 }
 
 /// The result of a step.
@@ -57,7 +60,7 @@ impl Scrub {
         };
         let beginning = |seq| Scrub {
             next: Extent { seq, offset: 0 },
-            crc: 0,
+            ..Scrub::default()
         };
         let mut scrub = match segment.seq == self.next.seq {
             true => self,
@@ -94,10 +97,9 @@ impl Scrub {
             }
             let frame = frame_at(&mut window, offset)?;
             let record = frame.as_ref().and_then(|(bytes, _)| parse_record(bytes));
-            let record = record.filter(|record| match offset {
-                0 => record.kind == Kind::Crc,
-                // The checksum does not cover the kind.
-                _ => record.follows(self.crc) && Payload::decode(record).is_some(),
+            let record = record.filter(|record| offset == 0 || record.follows(self.crc));
+            let record = record.filter(|record| {
+                Payload::decode(record).is_some_and(|payload| self.takes(&payload))
             });
             let (Some((_, len)), Some(record)) = (&frame, record) else {
                 // A closed segment may end with zeros.
@@ -113,5 +115,19 @@ impl Scrub {
             (self.next.offset, self.crc) = (offset + len.frame(), record.crc);
         }
         Ok(false)
+    }
+
+    /// Whether a record of this kind can come next. The checksum does not cover the kind.
+    fn takes(&mut self, payload: &Payload<'_>) -> bool {
+        self.records += 1;
+        let (term, fits) = match (self.records, payload) {
+            (1, Payload::Crc) | (2, Payload::Metadata(_)) => (0, true),
+            (3.., Payload::Position(_)) => (0, true),
+            (3.., Payload::Entry(entry)) => (entry.term, entry.term > 0 && entry.entry_type <= 2),
+            (3.., Payload::State(state)) => (state.term, state.term >= self.term),
+            _ => (0, false),
+        };
+        self.term = self.term.max(term);
+        fits
     }
 }

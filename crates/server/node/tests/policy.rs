@@ -82,6 +82,8 @@ async fn only_methods_that_need_no_leader_succeed_without_one() {
     let answers = ask_all(&node, Duration::from_secs(3)).await;
     for (method, answer) in answers {
         match method.policy().leader {
+            // It needs the peer port, which this node lacks.
+            _ if method == Method::OverviewJoinToken => {}
             Leader::NotNeeded => assert_eq!(answer, Some(Ok(())), "{method:?}"),
             // Some empty requests are serializable.
             Leader::UnlessSerializable => {}

@@ -133,6 +133,16 @@ impl Transport {
         self.log("added new remote peer", id, urls);
     }
 
+    /// The members that it knows only as remotes, each with one of its URLs.
+    #[must_use]
+    pub fn remotes(&self) -> Vec<(MemberId, PeerUrl)> {
+        let members = self.0.members.read();
+        let remotes = members.remotes.iter();
+        remotes
+            .map(|(id, remote)| (*id, remote.contact.picker.pick()))
+            .collect()
+    }
+
     /// Removes a peer and closes its streams.
     pub fn remove_peer(&self, id: MemberId) {
         let removed = self.0.members.write().peers.remove(&id);

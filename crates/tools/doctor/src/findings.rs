@@ -610,12 +610,12 @@ mod tests {
     }
 
     #[test]
-    fn a_new_member_gets_the_scheme_of_the_others() {
+    fn a_new_member_is_told_where_to_join() {
         let found = after(|cluster| {
             cluster.seen.truncate(1);
             cluster.seen[0].member.peer_urls = vec!["https://m1:2380".to_owned()];
         });
-        expect(&found, &["--peer-urls https://HOST:2380"]);
+        expect(&found, &["--join https://m1:2380"]);
     }
 
     #[test]

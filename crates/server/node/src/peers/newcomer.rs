@@ -9,6 +9,7 @@ use std::time::Duration;
 use tenet_base::MemberId;
 use tenet_member::Identity;
 use tenet_member::newcomer::{Bootstrapped, was_bootstrapped};
+use tenet_member::repair::succession::is_placeholder;
 use tenet_peer::Client;
 use tenet_proto::HELD_BACK;
 use tenet_state::Member;
@@ -57,6 +58,20 @@ async fn ask(client: &Client, own: Identity, urls: &[String]) -> Option<Vec<Memb
     (answer.cluster == own.cluster && !members.is_empty()).then_some(members)
 }
 
+async fn keep_asking(
+    client: Client,
+    own: Identity,
+    id: MemberId,
+    urls: Vec<String>,
+) -> (MemberId, Vec<Member>) {
+    loop {
+        if let Some(members) = ask(&client, own, &urls).await {
+            return (id, members);
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
 impl Peers {
     /// Lets this member vote once the peers have confirmed that it is new. If it has run before and lost
     /// its data, the process restarts to repair that.
@@ -65,21 +80,14 @@ impl Peers {
             return;
         }
         let own = self.node.identity();
-        let others = self.others().await;
+        let (mut others, mut lists) = (BTreeMap::new(), BTreeMap::new());
         let mut requests = JoinSet::new();
-        for (id, urls) in others.clone() {
-            let client = self.client.clone();
-            requests.spawn(async move {
-                loop {
-                    if let Some(members) = ask(&client, own, &urls).await {
-                        return (id, members);
-                    }
-                    sleep(RETRY_INTERVAL).await;
-                }
-            });
-        }
-        let mut lists = BTreeMap::new();
         loop {
+            for (id, urls) in self.others(&lists).await {
+                if others.insert(id, urls.clone()).is_none() {
+                    requests.spawn(keep_asking(self.client.clone(), own, id, urls));
+                }
+            }
             match was_bootstrapped(own.member, &lists) {
                 Bootstrapped::No => {
                     *self.node.held_back.lock() = None;
@@ -115,16 +123,23 @@ impl Peers {
         }
     }
 
-    /// The other members, from the log and from the settings.
-    async fn others(&self) -> Vec<(MemberId, Vec<String>)> {
+    /// The other members, from the log, the settings and the `lists` of peers. A member that restarts
+    /// before it has its first entry knows only those that call it.
+    async fn others(
+        &self,
+        lists: &BTreeMap<MemberId, Vec<Member>>,
+    ) -> Vec<(MemberId, Vec<String>)> {
         let own = self.node.identity().member;
         loop {
             let view = self.node.views().load();
-            let members = view.cluster.members.iter();
+            let members = view.cluster.members.iter().chain(lists.values().flatten());
+            let members = members.filter(|member| !is_placeholder(&member.peer_urls));
             let listed = members.map(|member| (member.id, member.peer_urls.clone()));
             let mut others: Vec<_> = listed.chain(self.initial_members.iter().cloned()).collect();
+            let callers = self.transport().remotes().into_iter();
+            others.extend(callers.map(|(id, url)| (id, vec![url.to_string()])));
             others.retain(|(id, _)| *id != own);
-            others.sort();
+            others.sort_by_key(|(id, _)| *id);
             others.dedup_by_key(|(id, _)| *id);
             if !others.is_empty() {
                 return others;

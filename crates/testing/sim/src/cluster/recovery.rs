@@ -98,9 +98,12 @@ impl Cluster {
         let recovered = recovery.carry_out(disk, options, drafts.scratch(1 << 24));
         disk.run_now(&drafts.take_ops());
         match recovered.expect("its data is sound") {
-            Some((_state, flush)) => self.flush(at, flush, Recovery::withdraw()),
-            None => self.run_ops(at, Recovery::withdraw()),
+            Some((_state, flush)) => self.flush(at, flush, Recovery::withdraw())?,
+            None => self.run_ops(at, Recovery::withdraw())?,
         }
+        // This closes the files.
+        self.nodes[at].disk.end_process(&mut self.rng);
+        Some(())
     }
 
     fn keys(&mut self, at: usize) -> (i64, RangeResponse) {

@@ -27,57 +27,54 @@ fn crash_at_every_step(what: &str, run: impl Fn(Option<u64>) -> Run) -> Healed {
     whole
 }
 
-/// The sums of fetched values, mended logs, rebuilt stores and rejoined members, for the leader and a
-/// follower.
-fn heal(harm: Harm, restarts: bool) -> [u64; 4] {
-    let healed = [true, false].map(|hits_leader| {
-        let what = format!("{harm:?}, leader {hits_leader}, restart {restarts}");
-        crash_at_every_step(&what, |crash_at| {
+/// Does a damage to the leader and to a follower. A bit may flip where it does no harm, so this takes the
+/// first seed in which the repair that `count` looks at is made.
+fn heal(harm: Harm, restarts: bool, count: fn(Healed) -> u64) {
+    for hits_leader in [true, false] {
+        let run = |seed, crash_at| {
             let script = Script {
                 harm,
                 hits_leader,
                 restarts,
                 crash_at,
             };
-            Cluster::new(Settings::scripted(u64::from(hits_leader), script)).run()
-        })
-    });
-    let [a, b] = healed.map(|one| [one.fetched, one.logs, one.rebuilt, one.rejoined]);
-    std::array::from_fn(|at| a[at] + b[at])
+            Cluster::new(Settings::scripted(seed, script)).run()
+        };
+        let is_it = |run: Run| count(run.healed) > 0 || !run.violations.is_empty();
+        let seed = (0..50).find(|seed| is_it(run(*seed, None)));
+        let what = format!("{harm:?}, leader {hits_leader}, restart {restarts}, seed {seed:?}");
+        crash_at_every_step(&what, |crash_at| run(seed.expect(&what), crash_at));
+    }
 }
 
+/// A running member has all other files in memory too, and only writes them again: see `rot.rs`.
 #[test]
-fn a_flipped_bit_in_any_file_is_healed_by_a_running_member() {
-    let healed = Harm::FLIPS.map(|harm| heal(harm, false));
-    println!("{healed:?}");
-    let [log, segment, ..] = healed;
-    assert_eq!(log, [0, 2, 0, 0]);
-    assert_eq!(segment, [2, 0, 0, 0]);
-}
-
-#[test]
-fn a_flipped_bit_in_any_file_is_healed_after_a_restart() {
-    let healed = Harm::FLIPS.map(|harm| heal(harm, true));
-    println!("{healed:?}");
-    let [log, .., manifest, _] = healed;
-    assert_eq!(log, [0, 0, 0, 2]);
-    assert_eq!(manifest, [0, 0, 2, 0]);
-}
-
-#[test]
-fn a_write_to_the_wrong_place_or_to_none_is_healed() {
-    for restarts in [false, true] {
-        let [_, logs, _, rejoined] = heal(Harm::Stray(".wal"), restarts);
-        assert_eq!(logs + rejoined, 2);
-        let [fetched, _, rebuilt, _] = heal(Harm::Stray(".segment"), restarts);
-        assert!(fetched + rebuilt >= 2);
+fn a_running_member_heals_its_log_and_its_values() {
+    for harm in [Harm::Flip, Harm::Stray] {
+        heal(harm(".wal"), false, |healed| healed.logs);
+        heal(harm(".segment"), false, |healed| healed.fetched);
     }
 }
 
 #[test]
-fn a_member_with_an_empty_or_an_older_disk_rejoins() {
-    for harm in [Harm::Wipe, Harm::RollBack] {
-        assert_eq!(heal(harm, true), [0, 0, 0, 2], "{harm:?}");
+fn a_member_that_starts_with_a_damaged_store_rebuilds_it() {
+    for kind in [".segment", ".index", ".tables", "MANIFEST"] {
+        heal(Harm::Flip(kind), true, |healed| healed.rebuilt);
+    }
+    heal(Harm::Stray(".segment"), true, |healed| healed.rebuilt);
+    // Nothing reads this file.
+    heal(Harm::Flip("snap/db"), true, |healed| healed.steps);
+}
+
+#[test]
+fn a_member_with_a_damaged_an_empty_or_an_older_log_rejoins() {
+    for harm in [
+        Harm::Flip(".wal"),
+        Harm::Stray(".wal"),
+        Harm::Wipe,
+        Harm::RollBack,
+    ] {
+        heal(harm, true, |healed| healed.rejoined);
     }
 }
 

@@ -230,7 +230,7 @@ fn an_unexpected_end_of_a_member_is_reported_with_its_log() {
 }
 
 #[test]
-fn a_member_whose_disk_was_lost_must_be_removed_and_added_again() {
+fn a_member_whose_disk_was_lost_rejoins() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let data = dir.path().join("c");
     let mut up = Up::start(&data, &[]);
@@ -240,18 +240,8 @@ fn a_member_whose_disk_was_lost_must_be_removed_and_added_again() {
     up.hear("m2 was killed");
     fs::remove_dir_all(data.join("m2")).expect("its data");
     up.tell("restart 2");
-    let refusal = up.hear("has already been bootstrapped");
-    let commands: Vec<&str> = refusal
-        .split('"')
-        .filter(|text| text.starts_with("etcdctl "))
-        .collect();
-    assert_eq!(commands.len(), 2, "{refusal}");
-    for command in commands {
-        let args: Vec<&str> = command.split(' ').skip(1).collect();
-        up.ctl_soon(&[1, 3], &args);
-    }
-    up.tell("restart 2");
     up.hear("m2 up. 3 of 3 alive");
+    up.ctl_soon(&[2], &["get", "key"]);
     assert_eq!(up.ctl_says(&[2], &["get", "key"]), "key\nbefore\n");
 }
 
