@@ -11,6 +11,7 @@ use tenet_proto::etcdserverpb::{
 
 use super::get::is_serializable;
 use super::member_join::{REPLACE, TOKEN};
+use super::pod::{RETIRE, SET_ASIDE, WAIT_PEERS};
 use crate::display::{Answer, Change};
 use crate::failure::{Exit, Failure};
 use crate::flags::CONSISTENCY;
@@ -33,7 +34,18 @@ flag!(
 );
 
 pub(super) static COMMAND: Command = Command {
-    commands: &[&ADD, &REMOVE, &UPDATE, &LIST, &PROMOTE, &REPLACE, &TOKEN],
+    commands: &[
+        &ADD,
+        &REMOVE,
+        &UPDATE,
+        &LIST,
+        &PROMOTE,
+        &REPLACE,
+        &TOKEN,
+        &RETIRE,
+        &SET_ASIDE,
+        &WAIT_PEERS,
+    ],
     run: Run::Help,
     ..Command::new(
         "member",

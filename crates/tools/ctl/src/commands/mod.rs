@@ -17,6 +17,7 @@ mod lock;
 mod member;
 mod member_join;
 mod mirror;
+mod pod;
 mod put;
 mod restore_keys;
 mod role;
