@@ -1,10 +1,14 @@
 # The image that packaging/image has written, in a registry or loaded on every node.
 image: tenet:0.1.0
 
-# Number of members, each on a node of its own. See "Change the number of members" in docs/build/kubernetes.md.
+# Number of members, each on a node of its own. An upgrade with another number adds or removes members.
 members: 3
 
-# More flags for every member, such as --quota-backend-bytes=8589934592.
+# More flags for every member, by name, such as `quota-backend-bytes: 8589934592`.
+settings: {}
+
+# More flags as a list, such as --quota-backend-bytes=8589934592. Prefer `settings`: Helm merges maps,
+# but an upgrade that sets this list replaces all of it.
 flags: []
 
 # CPU and memory of a member. Keys are held in memory.
@@ -18,11 +22,25 @@ storage:
   size: 10Gi
   class: ""
 
+# How long a member whose pod is deleted keeps running while another member is down.
+terminationGracePeriodSeconds: 86400
+
 tls:
-  # Secret with ca.crt, tls.crt and tls.key, for clients and between members.
+  # Secret with ca.crt, tls.crt and tls.key, for clients and between members. An empty text switches
+  # TLS off. That cannot be changed after the installation.
   secret: tenet-tls
   # Issuer of cert-manager that fills this secret, such as {kind: ClusterIssuer, name: internal-ca}.
   issuer: {}
+
+# The names of these secrets may be templates.
+auth:
+  # Secret and key with the password of root. Once authentication is enabled, backups and changes of
+  # `members` need the password. The chart does not enable authentication.
+  passwordSecret: ""
+  passwordKey: password
+  # Secret and key with a private RSA key. With it, the members sign their tokens (JWT).
+  tokenSecret: ""
+  tokenKey: key.pem
 
 backup:
   # When snapshots are taken, as for cron. An empty text switches them off.
@@ -34,3 +52,11 @@ backup:
 
 # Let the operator of Prometheus collect the metrics.
 serviceMonitor: false
+
+# For a release that began with Bitnami's etcd chart; see from-bitnami.yaml.
+bitnami:
+  # Use that chart's names, labels, URLs and user id.
+  enabled: false
+  # Name of the StatefulSet, if the release had fullnameOverride.
+  name: ""
+  clusterDomain: cluster.local

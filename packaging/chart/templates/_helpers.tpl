@@ -1,19 +1,104 @@
+{{- /*
+`helm upgrade --reuse-values` hides the defaults of values that the release's earlier chart lacked.
+So auth, bitnami, settings and terminationGracePeriodSeconds may be missing.
+*/}}
+
+{{- /* The name of the StatefulSet, and the start of all other names. */}}
+{{- define "name" }}
+{{- if not (.Values.bitnami).enabled }}{{ .Release.Name }}
+{{- else if .Values.bitnami.name }}{{ .Values.bitnami.name }}
+{{- else if contains "etcd" .Release.Name }}{{ .Release.Name }}
+{{- else }}{{ .Release.Name }}-etcd
+{{- end }}
+{{- end }}
+
+{{- /* These select the pods of the members, and a StatefulSet cannot change its selector. */}}
 {{- define "labels" -}}
+{{- if (.Values.bitnami).enabled -}}
+app.kubernetes.io/name: etcd
+app.kubernetes.io/component: etcd
+{{- else -}}
 app.kubernetes.io/name: tenet
+{{- end }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{- /* The labels of the service that names the members. */}}
+{{- define "headless-labels" }}
+{{- toYaml (set (include "labels" . | fromYaml) "app.kubernetes.io/component" "members") }}
+{{- end }}
+
+{{- define "headless" }}{{ include "name" . }}-{{ if (.Values.bitnami).enabled }}headless{{ else }}members{{ end }}{{ end }}
+
 {{- /* The domain below which each member has its name. */}}
-{{- define "domain" }}{{ .Release.Name }}-members.{{ .Release.Namespace }}.svc{{ end }}
+{{- define "domain" }}
+{{- include "headless" . }}.{{ .Release.Namespace }}.svc
+{{- if (.Values.bitnami).enabled }}.{{ .Values.bitnami.clusterDomain }}{{ end }}
+{{- end }}
 
 {{- /* The name for clients. The certificate of a member must be good for it. */}}
-{{- define "host" }}{{ .Release.Name }}.{{ .Release.Namespace }}.svc{{ end }}
+{{- define "host" }}{{ include "name" . }}.{{ .Release.Namespace }}.svc{{ end }}
+
+{{- define "scheme" }}http{{ if .Values.tls.secret }}s{{ end }}{{ end }}
+
+{{- /* The URL of a member. It takes a list: the context, the name of the pod, and the port. */}}
+{{- define "url" }}
+{{- include "scheme" (first .) }}://{{ index . 1 }}.{{ include "domain" (first .) }}:{{ last . }}
+{{- end }}
+
+{{- /* The URLs of all members, with commas. It takes a list: the context and the port. */}}
+{{- define "urls" }}
+{{- $context := first . }}
+{{- range $n := until (int $context.Values.members) }}
+{{- if $n }},{{ end }}
+{{- include "url" (list $context (printf "%s-%d" (include "name" $context) $n) (last $)) }}
+{{- end }}
+{{- end }}
+
+{{- /* The variables with which `tenet ctl` acts as root. */}}
+{{- define "client-env" }}
+{{- if .Values.tls.secret }}
+- name: ETCDCTL_CACERT
+  value: /tls/ca.crt
+- name: ETCDCTL_CERT
+  value: /tls/tls.crt
+- name: ETCDCTL_KEY
+  value: /tls/tls.key
+{{- end }}
+{{- with (.Values.auth).passwordSecret }}
+- name: ETCDCTL_USER
+  value: root
+- name: ETCDCTL_PASSWORD
+  valueFrom:
+    secretKeyRef:
+      name: {{ tpl . $ }}
+      key: {{ $.Values.auth.passwordKey | default "password" }}
+      optional: true
+{{- end }}
+{{- end }}
+
+{{- define "tls-mount" }}
+{{- if .Values.tls.secret }}
+- name: tls
+  mountPath: /tls
+{{- end }}
+{{- end }}
+
+{{- define "tls-volume" }}
+{{- with .Values.tls.secret }}
+- name: tls
+  secret:
+    secretName: {{ . }}
+    defaultMode: 0440
+{{- end }}
+{{- end }}
 
 {{- define "pod-security" -}}
+{{- $user := ternary 1001 65532 (not (not (.Values.bitnami).enabled)) -}}
 runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
+runAsUser: {{ $user }}
+runAsGroup: {{ $user }}
+fsGroup: {{ $user }}
 fsGroupChangePolicy: OnRootMismatch
 seccompProfile:
   type: RuntimeDefault

@@ -1,8 +1,9 @@
+{{- $name := include "name" . }}
 {{- with .Values.backup.schedule }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ $.Release.Name }}-backup
+  name: {{ $name }}-backup
   labels: {{- include "labels" $ | nindent 4 }}
 spec:
   schedule: {{ . | quote }}
@@ -17,6 +18,7 @@ spec:
           containers:
             - name: backup
               image: {{ $.Values.image }}
+              workingDir: /
               command: [sh, -ec]
               args:
                 - |
@@ -28,32 +30,23 @@ spec:
                   done
               env:
                 - name: ETCDCTL_ENDPOINTS
-                  value: https://{{ include "host" $ }}:2379
-                - name: ETCDCTL_CACERT
-                  value: /tls/ca.crt
-                - name: ETCDCTL_CERT
-                  value: /tls/tls.crt
-                - name: ETCDCTL_KEY
-                  value: /tls/tls.key
+                  value: {{ include "scheme" $ }}://{{ include "host" $ }}:2379
+                {{- include "client-env" $ | indent 16 }}
               securityContext: {{- include "container-security" $ | nindent 16 }}
               volumeMounts:
                 - name: backups
                   mountPath: /backups
-                - name: tls
-                  mountPath: /tls
+                {{- include "tls-mount" $ | indent 16 }}
           volumes:
             - name: backups
               persistentVolumeClaim:
-                claimName: {{ $.Release.Name }}-backups
-            - name: tls
-              secret:
-                secretName: {{ $.Values.tls.secret }}
-                defaultMode: 0440
+                claimName: {{ $name }}-backups
+            {{- include "tls-volume" $ | indent 12 }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: {{ $.Release.Name }}-backups
+  name: {{ $name }}-backups
   labels: {{- include "labels" $ | nindent 4 }}
   annotations:
     # The backups outlive the release.
@@ -66,4 +59,35 @@ spec:
   resources:
     requests:
       storage: {{ $.Values.backup.size }}
+---
+{{- $pod := include "backup-volume-pod" $ }}
+# Most storage classes bind a claim only when a pod uses it, and `helm install --wait` waits for that.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # A job cannot be changed, so another pod needs another name.
+  name: {{ $name }}-bind-{{ sha256sum $pod | trunc 6 }}
+  labels: {{- include "labels" $ | nindent 4 }}
+spec:
+  template:
+    spec: {{- $pod | nindent 6 }}
+{{- end }}
+
+{{- define "backup-volume-pod" -}}
+restartPolicy: OnFailure
+automountServiceAccountToken: false
+securityContext: {{- include "pod-security" . | nindent 2 }}
+containers:
+  - name: bind
+    image: {{ .Values.image }}
+    workingDir: /
+    command: [sh, -c, test -w /backups]
+    securityContext: {{- include "container-security" . | nindent 6 }}
+    volumeMounts:
+      - name: backups
+        mountPath: /backups
+volumes:
+  - name: backups
+    persistentVolumeClaim:
+      claimName: {{ include "name" . }}-backups
 {{- end }}

@@ -2,7 +2,7 @@
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $.Release.Name }}
+  name: {{ include "name" $ }}
   labels: {{- include "labels" $ | nindent 4 }}
 spec:
   secretName: {{ $.Values.tls.secret }}
@@ -13,7 +13,7 @@ spec:
   usages: [server auth, client auth]
   dnsNames:
     - {{ include "host" $ }}
-    - {{ $.Release.Name }}
+    - {{ include "name" $ }}
     - "*.{{ include "domain" $ }}"
     - localhost
 {{- end }}

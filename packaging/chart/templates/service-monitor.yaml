@@ -2,12 +2,11 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "name" . }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   selector:
-    matchLabels: {{- include "labels" . | nindent 6 }}
-      app.kubernetes.io/component: members
+    matchLabels: {{- include "headless-labels" . | nindent 6 }}
   endpoints:
     - port: metrics
 {{- end }}

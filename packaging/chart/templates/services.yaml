@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "name" . }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   selector: {{- include "labels" . | nindent 4 }}
@@ -14,9 +14,8 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-members
-  labels: {{- include "labels" . | nindent 4 }}
-    app.kubernetes.io/component: members
+  name: {{ include "headless" . }}
+  labels: {{- include "headless-labels" . | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
