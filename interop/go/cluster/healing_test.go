@@ -148,7 +148,9 @@ var (
 func TestADamagedMemberHealsWithItsUsualFlagsWhileTheOthersWrite(t *testing.T) {
 	for _, harm := range []harm{
 		emptying, rollingBack, flipping("wal/*.wal", "rejoin"), flipping("store/MANIFEST", "rebuild"),
-		flipping("store/*.tables", "rebuild"), flipping("store/*.index", "rebuild"), flipping("store/*.segment", "fetch"),
+		flipping("store/*.tables", "rebuild"), flipping("store/*.index", "rebuild"),
+		// A start reads the newest values. The next test has damage in others.
+		flipping("store/*.segment", "rebuild"),
 		// Nothing reads this file.
 		flipping("snap/db", ""),
 	} {

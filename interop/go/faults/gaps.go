@@ -41,6 +41,12 @@ type Interruption struct {
 	end   func(*server.Cluster, int) error
 }
 
+// Nothing leaves the leader alone, which shows the gaps of the machine and of the load.
+func Nothing() Interruption {
+	nothing := func(*server.Cluster, int) error { return nil }
+	return Interruption{"nothing", nothing, nothing}
+}
+
 // Killed kills the leader.
 func Killed() Interruption {
 	return Interruption{

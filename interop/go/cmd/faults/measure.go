@@ -12,19 +12,12 @@ import (
 // Default election timeout of a member, in milliseconds.
 const electionMS = 1000
 
-// measured is an interruption with the longest accepted median and worst gaps, in milliseconds,
-// which may depend on those of etcd.
+// measured is an interruption with the longest accepted gap.
 type measured struct {
 	interruption faults.Interruption
-	accept       func(etcd faults.Gaps) (median, worst float64)
+	acceptedMS   float64
 	// parts divides the number of repetitions.
 	parts int
-}
-
-func halfOfEtcd(etcd faults.Gaps) (median, worst float64) { return etcd.Median / 2, etcd.Worst }
-
-func atMost(ms float64) func(faults.Gaps) (median, worst float64) {
-	return func(faults.Gaps) (float64, float64) { return ms, ms }
 }
 
 // measure interrupts the leaders of both servers, and prints a line for each kind and server.
@@ -36,14 +29,14 @@ func measure(times int) error {
 	var wrong error
 	fmt.Printf("%-24s %-6s %10s %10s   without a successful write\n", "", "", "median ms", "worst ms")
 	for _, one := range []measured{
-		{faults.Killed(), atMost(150), 1},
-		{faults.Paused(), atMost(4 * electionMS), 4},
-		{faults.Hung(), atMost(4 * electionMS), 4},
-		{faults.HandedOver(), atMost(100), 2},
-		{faults.Stopped(), halfOfEtcd, 2},
+		{faults.Nothing(), 100, 2},
+		{faults.Killed(), 150, 1},
+		{faults.Paused(), 4 * electionMS, 4},
+		{faults.Hung(), 4 * electionMS, 4},
+		{faults.HandedOver(), 100, 2},
+		{faults.Stopped(), 100, 2},
 	} {
-		reference, err := one.of("etcd", etcd, times)
-		if err != nil {
+		if _, err := one.of("etcd", etcd, times); err != nil {
 			// If etcd does not survive the interruption, there is nothing to compare with.
 			fmt.Println("  etcd:", err)
 		}
@@ -52,9 +45,8 @@ func measure(times int) error {
 			wrong = errors.Join(wrong, err)
 			continue
 		}
-		median, worst := one.accept(reference)
-		if gaps.Median > median || gaps.Worst > worst {
-			wrong = errors.Join(wrong, fmt.Errorf("%s: accepted are %.1f and %.1f ms", one.interruption.Name, median, worst))
+		if gaps.Worst > one.acceptedMS {
+			wrong = errors.Join(wrong, fmt.Errorf("%s: accepted are %.0f ms", one.interruption.Name, one.acceptedMS))
 		}
 	}
 	return wrong
