@@ -62,6 +62,17 @@ func TestRunningSurvivorsRecoverWithTheNewestDataAndFenceTheRest(t *testing.T) {
 	healedFor(t, c, root, 0, 1)
 }
 
+func TestASurvivorWithoutDataIsNoPartOfAQuorumAndRejoins(t *testing.T) {
+	c := filled(t)
+	must(t, c.Members[2].Kill())
+	lose(t, c.Members[1])
+	must(t, c.Members[1].Launch())
+	says(t, c.Members[1], "no leader answers")
+	withoutLeader(t, c.Members[0])
+	recovers(t, "", true, "Voters: m0, m1.", "--yes", c.Members[0].PeerURL())
+	wantKeys(t, c.ClientFor(t, 1), "before", 120)
+}
+
 func TestAStoppedSurvivorIsRecoveredAlsoFromEtcdsDirectory(t *testing.T) {
 	own := tenet(t)
 	for _, program := range []string{own, server.Etcd(t)} {

@@ -41,6 +41,8 @@ pub struct Applicant {
     pub joins: bool,
     /// Whether it may repair itself.
     pub repairs: bool,
+    /// Whether this process has met its cluster before, so that it must not found one.
+    pub has_met: bool,
 }
 
 /// What a process does next.
@@ -120,6 +122,7 @@ impl Applicant {
         }
         match (&self.data, answers.best()) {
             (Data::Sound { .. }, _) => Plan::Start,
+            (Data::Empty, None) if self.has_met => no_answer(silent),
             (Data::Empty, None) if !self.joins => Plan::Start,
             (Data::Empty, None) => self.without_cluster(others, silent),
             _ if self.data != Data::Empty && !self.repairs => switched_off(),
@@ -138,6 +141,15 @@ impl Applicant {
             (_, None) => no_answer(silent),
             (_, Some(best)) => self.take_place(&answers, best, silent),
         }
+    }
+
+    /// Whether one of `others` is of its cluster, and that has run.
+    #[must_use]
+    pub fn meets(&self, others: &[Standing]) -> bool {
+        let has_run = |one: &Standing| one.members.iter().any(Member::has_published);
+        others
+            .iter()
+            .any(|one| has_run(one) && self.belongs_to(one))
     }
 
     /// Whether a running member is of the cluster that this process is meant for.

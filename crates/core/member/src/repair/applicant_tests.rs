@@ -43,6 +43,7 @@ fn m3(data: Data) -> Applicant {
         }),
         joins: false,
         repairs: true,
+        has_met: false,
     }
 }
 
@@ -197,6 +198,14 @@ fn nothing_is_repaired_alone_among_etcd_or_against_the_flag() {
 fn without_a_leader_it_waits_and_names_the_way_out() {
     let plan = m3(Data::Empty).plan(&[running(2)], &urls(1));
     assert_matches!(plan, Plan::Wait(why) if why.contains("tenet recover") && why.contains("m1"));
+}
+
+#[test]
+fn it_founds_no_cluster_when_the_one_that_it_has_met_falls_silent() {
+    let mut m3 = m3(Data::Empty);
+    assert_eq!(m3.plan(&[], &urls(2)), Plan::Start);
+    m3.has_met = m3.meets(&[running(2)]);
+    assert_matches!(m3.plan(&[], &urls(2)), Plan::Wait(_));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::{Stage, Standing};
 use crate::boot::Options;
 use crate::boot_error::BootError;
 use crate::directory::{Layout, open_log_of};
-use crate::founding::founding_conf_state;
+use crate::founding::{FOUNDING_TERM, founding_conf_state};
 use crate::identity::Identity;
 use crate::snapshot::{EntryStream, StreamImport};
 use crate::store_jobs::StoreJob;
@@ -100,7 +100,11 @@ impl Recovery {
             .ok_or(Objection::NoData)?;
 
         let voters = best.members.iter().filter(|member| !member.is_learner);
-        let is_usable = |voter: &&Member| usable.clone().any(|one| one.id() == Some(voter.id));
+        let is_usable = |voter: &&Member| {
+            usable
+                .clone()
+                .any(|one| one.id() == Some(voter.id) && has_taken_part(one))
+        };
         let (have, all) = (voters.clone().filter(is_usable).count(), voters.count());
         if 2 * have > all {
             return Err(Objection::HasQuorum(have, all));
@@ -137,7 +141,8 @@ impl Recovery {
     #[must_use]
     pub fn is_overtaken(&self, members: &[Member], others: &[Standing]) -> bool {
         let is_peer = |one: &&Standing| {
-            let is_running = matches!(one.stage, Stage::Running | Stage::Other);
+            let is_running =
+                one.stage == Stage::Other || (one.stage == Stage::Running && has_taken_part(one));
             is_running
                 && one
                     .identity
@@ -264,6 +269,11 @@ impl Recovery {
             applied,
         }
     }
+}
+
+/// One that has not may have lost its disk, and has no vote before it knows.
+fn has_taken_part(one: &Standing) -> bool {
+    one.log.term > FOUNDING_TERM
 }
 
 fn check(survivors: &[Standing]) -> Result<(), Objection> {

@@ -72,3 +72,10 @@ fn an_order_lapses_when_a_quorum_is_back() {
     assert!(!recovery.is_overtaken(&members, &others[..1]));
     assert!(recovery.is_overtaken(&members, &others));
 }
+
+#[test]
+fn a_member_that_has_started_anew_is_no_part_of_a_quorum() {
+    let all = [survivor(1, 2, 50), survivor(2, 2, 50), survivor(3, 1, 5)];
+    let recovery = Recovery::choose(&all).unwrap();
+    assert!(!recovery.is_overtaken(&all[0].members, &all));
+}

@@ -84,6 +84,8 @@ struct Found<'a> {
     directory: Option<Arc<DataDir>>,
     /// Whether it takes the place of a member that has run.
     replaces: bool,
+    /// See [`Applicant::has_met`].
+    has_met: bool,
 }
 
 impl Found<'_> {
@@ -195,6 +197,7 @@ impl<'a> Admission<'a> {
             locked: None,
             directory: None,
             replaces: false,
+            has_met: false,
         };
         // A start that fails leaves no directory behind.
         if let Ok(false) = tenet_datadir::is_initialized(data_dir, wal_dir.as_deref()) {
@@ -278,7 +281,9 @@ impl<'a> Admission<'a> {
             founding: self.founding.clone(),
             joins: self.joins,
             repairs: self.options.repairs,
+            has_met: found.has_met,
         };
+        found.has_met |= applicant.meets(&heard.standings);
         let silent: Vec<String> = heard.silent.iter().map(|(url, _)| url.clone()).collect();
         let plan = applicant.plan(&heard.standings, &silent);
         let Plan::GiveUpData { reason, is_lasting } = plan else {

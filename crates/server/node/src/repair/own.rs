@@ -140,6 +140,7 @@ impl Peers {
             founding: None,
             joins: false,
             repairs: true,
+            has_met: true,
         };
         if standing.removed.contains(&self.node.identity().member)
             && let Plan::GiveUpData { reason, is_lasting } = applicant.plan(&[standing], &[])

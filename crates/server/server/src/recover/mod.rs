@@ -9,11 +9,13 @@ mod survivors;
 mod texts;
 mod verify;
 
+use crate::log::{self, Form};
 use options::{Options, Refusal};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::process::ExitCode;
 use survivors::{Place, Survivors};
+use tenet_cli::log::{Level, Outputs};
 use tenet_datadir::DataDir;
 use tenet_disk::Roots;
 use tenet_member::repair::recovery::Recovery;
@@ -25,6 +27,8 @@ const CONFIRMATION: &str = "recover";
 
 /// Runs `tenet recover` with `args`, which do not include the program's name.
 pub fn main(args: &[String]) -> ExitCode {
+    // The server's configuration has lines for the log, which are of no use here.
+    log::open(Level::Error, Form::Sentences, Outputs::stderr());
     let (text, code) = match options::parse(args) {
         Err(Refusal::Help(text)) => {
             say(&text);
@@ -55,7 +59,7 @@ async fn run(options: &Options) -> Result<(), String> {
     let survivors = Survivors::gather(options).await?;
     if let Some(leader) = survivors.recovered_leader() {
         say("The cluster was recovered and has a leader, so nothing is changed.");
-        return verify::verify(options, &leader.source, &survivors.running_names()).await;
+        return verify::verify(options, leader, &survivors.running_names()).await;
     }
     say(&texts::table(&survivors));
     let unchanged = |why| format!("{why}. Nothing was changed");
@@ -95,7 +99,7 @@ async fn run(options: &Options) -> Result<(), String> {
     }
     send_order(options, &best.source, &recovery).await?;
     say(&format!("{} restarts and recovers the cluster.", best.name));
-    verify::verify(options, &best.source, &survivors.running_names()).await
+    verify::verify(options, best, &survivors.running_names()).await
 }
 
 fn withdraw(directory: &DataDir) -> Result<(), tenet_base::disk::DiskError> {

@@ -3,7 +3,7 @@
 use crate::config::{self, Invocation};
 use crate::member::texts;
 use crate::security;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenet_cli::flag::Group;
 use tenet_cli::go_flags::ParseError;
@@ -126,6 +126,11 @@ fn options(settings: &Settings, survivors: Vec<String>) -> Result<Options, Strin
         .flat_map(|list| list.split(','))
         .map(str::to_owned)
         .collect();
+    if let Some(word) = paths.iter().find(|word| !Path::new(word).exists()) {
+        return Err(format!(
+            "{word} does not exist; a peer URL begins with http:// or https://"
+        ));
+    }
     let (reports, directories): (Vec<_>, Vec<_>) = paths
         .into_iter()
         .map(PathBuf::from)

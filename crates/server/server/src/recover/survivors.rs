@@ -123,15 +123,10 @@ impl Survivors {
 
     /// The leader, if an earlier run has recovered the cluster.
     pub(super) fn recovered_leader(&self) -> Option<&Standing> {
-        let has_fence = |one: &&Standing| {
-            one.removed
-                .iter()
-                .any(|id| one.removed.contains(&fence_of(*id)))
-        };
         self.standings
             .iter()
             .filter(|one| one.is_leader())
-            .find(has_fence)
+            .find(|one| is_recovered(one))
     }
 
     pub(super) fn running_names(&self) -> Vec<String> {
@@ -142,6 +137,13 @@ impl Survivors {
     }
 }
 
+/// Whether its cluster has ever been recovered.
+pub(super) fn is_recovered(one: &Standing) -> bool {
+    one.removed
+        .iter()
+        .any(|id| one.removed.contains(&fence_of(*id)))
+}
+
 fn read_report(path: &Path) -> Result<Inspection, String> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let read = |text: String| {
@@ -149,7 +151,8 @@ fn read_report(path: &Path) -> Result<Inspection, String> {
     };
     text.and_then(read).map_err(|error| {
         format!(
-            "{} is not the output of \"tenet util inspect -w json\" in UTF-8: {error}",
+            "{} is not the output of \"tenet util inspect -w json\" in UTF-8: {error}. A configuration \
+             file goes after --config-file",
             path.display()
         )
     })

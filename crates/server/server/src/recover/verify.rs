@@ -2,7 +2,8 @@
 
 use super::options::Options;
 use super::say;
-use super::texts::names;
+use super::survivors::is_recovered;
+use super::texts::{names, shown};
 use std::time::Duration;
 use tenet_member::repair::succession::is_due;
 use tenet_member::repair::{Stage, Standing};
@@ -12,18 +13,31 @@ use tokio::time::{Instant, sleep};
 
 const LOOK: Duration = Duration::from_millis(200);
 
-/// Checks the cluster of the member at `url`. The members called `awaited` were running.
+/// Checks the cluster of `first`, as that was before the order. The members called `awaited` were running.
 ///
 /// # Errors
 /// If they have not rejoined in time, or their hashes differ.
-pub(super) async fn verify(options: &Options, url: &str, awaited: &[String]) -> Result<(), String> {
+pub(super) async fn verify(
+    options: &Options,
+    first: &Standing,
+    awaited: &[String],
+) -> Result<(), String> {
     let (deadline, mut said) = (Instant::now() + options.timeout, String::new());
+    let (url, name) = (&first.source, shown(&first.name));
     loop {
         let running = tenet_node::survey(&options.client, vec![url.to_owned()], &[])
             .await
             .standings;
+        let has_restarted =
+            |one: &&Standing| one.identity == first.identity && one.process != first.process;
+        let restarted = running.iter().find(has_restarted);
+        if restarted.is_some_and(|one| one.stage == Stage::Running && !is_recovered(one)) {
+            return Err(format!(
+                "{name} has not carried out the order, and its log says why. Nothing was changed"
+            ));
+        }
         let waits_for = match running.iter().find(|one| one.is_leader()) {
-            None => "a leader".to_owned(),
+            None => format!("{name} to lead; its log tells how far it is"),
             Some(leader) => {
                 let is_late = |member: &&Member| {
                     (is_due(member) || !member.has_published()) && awaited.contains(&member.name)

@@ -131,6 +131,7 @@ impl Cluster {
             founding: self.nodes[at].joins.is_none().then_some(founding),
             joins: false,
             repairs: options.repairs,
+            has_met: false,
             name: options.name,
         }
     }

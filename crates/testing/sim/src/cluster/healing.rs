@@ -56,6 +56,7 @@ impl Cluster {
         }
         self.heals_at = self.now + LOOK;
         self.note_recoveries();
+        self.check_fetched();
         self.play_script();
         for at in 0..self.nodes.len() {
             if self.leads(at) && self.nodes[at].paused_until <= self.now {
@@ -179,8 +180,9 @@ impl Cluster {
                 .iter()
                 .filter_map(|rev| Some((*rev, peer.record(*rev)?)))
             {
+                self.right_copies.push((at, rev, copy.clone()));
                 let mut copy = copy.to_vec();
-                if let Some(last) = copy.last_mut().filter(|_| self.rng.below(4) == 0) {
+                if let Some(last) = copy.last_mut().filter(|_| self.rng.below(2) == 0) {
                     *last ^= 1;
                 }
                 copies.push((rev, Bytes::from(copy)));
@@ -188,6 +190,19 @@ impl Cluster {
         }
         if let Some(member) = &mut self.nodes[at].member {
             member.fetched(copies);
+        }
+    }
+
+    fn check_fetched(&mut self) {
+        for (at, rev, right) in std::mem::take(&mut self.right_copies) {
+            let taken = self.nodes[at]
+                .member
+                .as_ref()
+                .and_then(|member| member.record(rev));
+            if taken.is_some_and(|taken| taken != right) {
+                self.violations
+                    .push(format!("member {at} has taken a wrong copy of {rev:?}"));
+            }
         }
     }
 

@@ -143,6 +143,8 @@ pub struct Cluster {
     heals_at: u64,
     is_script_played: bool,
     healed: Healed,
+    /// The records that members have just fetched, as their peers have them.
+    right_copies: Vec<(usize, tenet_store::Rev, bytes::Bytes)>,
     /// The members that a recovery gives up.
     fenced: Vec<MemberId>,
     /// The highest promise that each member has made.
@@ -218,6 +220,7 @@ impl Cluster {
             heals_at: 0,
             is_script_played: false,
             healed: Healed::default(),
+            right_copies: Vec::new(),
             fenced: Vec::new(),
             promised: BTreeMap::new(),
             clients: Clients::default(),
