@@ -37,8 +37,6 @@ pub enum Incident {
     FailedSyncTrusted,
     /// A member takes a value from a peer without comparing it with its own checksum.
     FetchUnproven,
-    /// A store is rebuilt from a state that is older than the beginning of the log.
-    RebuiltTooOld,
     /// A member with a damaged log starts over with its old id.
     RejoinKeepsId,
     /// A member does not compare its log with what its peers know that it has acknowledged.
@@ -55,7 +53,7 @@ mod switch {
 
     impl Incident {
         /// All known bugs.
-        pub const ALL: [Incident; 17] = [
+        pub const ALL: [Incident; 16] = [
             Incident::AppliedApart,
             Incident::RevisionOfKeys,
             Incident::SnapshotAhead,
@@ -69,7 +67,6 @@ mod switch {
             Incident::SentTwice,
             Incident::FailedSyncTrusted,
             Incident::FetchUnproven,
-            Incident::RebuiltTooOld,
             Incident::RejoinKeepsId,
             Incident::RollbackUnnoticed,
             Incident::RemovedFirst,

@@ -18,7 +18,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use tenet_sim::cluster::{Fault, Run, play};
+use tenet_sim::cluster::{Fault, Healed, Run, play};
 
 struct Options {
     seeds: u64,
@@ -65,6 +65,7 @@ struct Sum {
     installed: u64,
     refused: u64,
     replaced: u64,
+    healed: Healed,
     faults: BTreeMap<Fault, u64>,
 }
 
@@ -78,6 +79,13 @@ impl Sum {
         self.installed += run.installed;
         self.refused += run.refused;
         self.replaced += run.replaced;
+        self.healed.fetched += run.healed.fetched;
+        self.healed.logs += run.healed.logs;
+        self.healed.rebuilt += run.healed.rebuilt;
+        self.healed.rejoined += run.healed.rejoined;
+        self.healed.unwitnessed += run.healed.unwitnessed;
+        self.healed.steps += run.healed.steps;
+        self.healed.interrupted += run.healed.interrupted;
         for (fault, count) in run.faults {
             *self.faults.entry(fault).or_default() += count;
         }
@@ -146,6 +154,7 @@ fn tell(sum: &Sum, from: u64, took: Duration) {
         sum.refused,
         sum.replaced
     );
+    println!("{:?}", sum.healed);
     for (fault, count) in &sum.faults {
         println!("{count:>12} {fault:?}");
     }

@@ -342,8 +342,7 @@ impl Applicant {
 fn rebuild(answers: &Answers<'_>, needs: Index, silent: &[String]) -> Plan {
     let needs = needs.max(Index(1));
     let mut sources = answers.0.clone();
-    sources.retain(|one| one.stage == Stage::Running && !one.is_damaged);
-    sources.retain(|one| one.applied >= needs || planted(Incident::RebuiltTooOld));
+    sources.retain(|one| one.stage == Stage::Running && !one.is_damaged && one.applied >= needs);
     // The leader has other work.
     sources.sort_by_key(|one| (one.is_leader(), std::cmp::Reverse(one.applied)));
     let is_other = |one: &&Standing| one.stage == Stage::Other;

@@ -64,7 +64,9 @@ impl Cluster {
             Plan::Enter { source, entrant } => self.enter(self.place_of(&source), &entrant),
             Plan::Rebuild(sources) => {
                 let identity = data.identity().expect("its log has one");
-                let source = self.place_of(&sources[0]);
+                // A server goes on to the next if one fails.
+                let tried = self.rng.below(sources.len() as u64) as usize;
+                let source = self.place_of(&sources[tried]);
                 if self.rebuild(at, source, identity, &options).is_some() {
                     self.healed.rebuilt += 1;
                     if let Err(error) = boot::<Client>(&self.nodes[at].disk, &options) {
