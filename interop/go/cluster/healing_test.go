@@ -115,10 +115,17 @@ func hasMetric(member *server.Server, line string) error {
 	return nil
 }
 
-func counts(t *testing.T, member *server.Server, step string) {
+// counts waits until a member has done a step once. Several are joined by " or ".
+func counts(t *testing.T, member *server.Server, steps string) {
 	t.Helper()
-	line := fmt.Sprintf("tenet_repairs_total{step=%q} 1", step)
-	server.Eventually(t, "not counted", func() error { return hasMetric(member, line) })
+	server.Eventually(t, "not counted", func() (err error) {
+		for step := range strings.SplitSeq(steps, " or ") {
+			if err = hasMetric(member, fmt.Sprintf("tenet_repairs_total{step=%q} 1", step)); err == nil {
+				break
+			}
+		}
+		return err
+	})
 }
 
 // harm is damage to a stopped member, and the step that heals it.
@@ -149,8 +156,8 @@ func TestADamagedMemberHealsWithItsUsualFlagsWhileTheOthersWrite(t *testing.T) {
 	for _, harm := range []harm{
 		emptying, rollingBack, flipping("wal/*.wal", "rejoin"), flipping("store/MANIFEST", "rebuild"),
 		flipping("store/*.tables", "rebuild"), flipping("store/*.index", "rebuild"),
-		// A start reads the newest values. The next test has damage in others.
-		flipping("store/*.segment", "rebuild"),
+		// A start reads only the newest values.
+		flipping("store/*.segment", "fetch or rebuild"),
 		// Nothing reads this file.
 		flipping("snap/db", ""),
 	} {

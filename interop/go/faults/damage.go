@@ -79,7 +79,8 @@ func FlipBit(data, pattern string, share float64) error {
 	if err != nil {
 		return err
 	}
-	offset := int64(share * float64(len(content)))
-	_, err = file.WriteAt([]byte{content[offset] ^ 1}, offset)
+	// A zero may be padding, which nothing reads.
+	offset := len(content) - len(bytes.TrimLeft(content[int(share*float64(len(content))):], "\x00"))
+	_, err = file.WriteAt([]byte{content[offset] ^ 1}, int64(offset))
 	return errors.Join(err, file.Close())
 }
