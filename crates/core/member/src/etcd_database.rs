@@ -95,7 +95,7 @@ pub fn has_database(view: &dyn DiskView, layout: &Layout) -> Result<bool, DiskEr
         .iter()
         .zip(NOTE_HEAD.bytes())
         .filter(|(a, b)| **a != *b);
-    let ours = 4 * wrong.count() <= found.len() || found.iter().all(|byte| *byte == 0);
+    let ours = wrong.count() <= found.len().div_ceil(4) || found.iter().all(|byte| *byte == 0);
     Ok(!ours)
 }
 

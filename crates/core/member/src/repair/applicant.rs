@@ -269,8 +269,13 @@ impl Applicant {
                 member: listed.id,
             });
         let as_etcd = !self.joins && founder.is_none() && Arrival::of(listed.id).is_none();
+        // An old list may have a member that was removed since. Only a voter can be needed for an election.
+        let is_informed = best.has_taken_part()
+            && (!listed.is_learner || best.leader.is_some() || best.stage == Stage::Other);
         if is_unused && is_empty && (is_founder || as_etcd) {
             Plan::Start
+        } else if is_unused && !is_informed {
+            no_leader(silent)
         } else if is_unused || (own == Some(listed.id) && planted(Incident::RejoinKeepsId)) {
             join(listed.id)
         } else if !self.repairs && has_urls {
@@ -330,10 +335,7 @@ impl Applicant {
                         .to_owned(),
                 )
             }
-            _ => Plan::Wait(format!(
-                "no leader answers{}. If the quorum is lost for good, run \"tenet recover\"",
-                without(silent)
-            )),
+            _ => no_leader(silent),
         }
     }
 }
@@ -363,6 +365,13 @@ fn without(silent: &[String]) -> String {
         [] => String::new(),
         _ => format!(" (no answer from {})", silent.join(", ")),
     }
+}
+
+fn no_leader(silent: &[String]) -> Plan {
+    Plan::Wait(format!(
+        "no leader answers{}. If the quorum is lost for good, run \"tenet recover\"",
+        without(silent)
+    ))
 }
 
 fn no_answer(silent: &[String]) -> Plan {

@@ -107,6 +107,16 @@ fn it_starts_as_the_successor_that_has_its_urls() {
 }
 
 #[test]
+fn it_takes_no_id_from_a_peer_that_knows_only_the_founders() {
+    let wiped = running_but(2, |one| {
+        (one.leader, one.log.term) = (None, Term(1));
+        one.members[2].client_urls.clear();
+    });
+    let plan = m3(Data::Unusable(Some(ids(9)))).plan(&[wiped], &urls(1));
+    assert_matches!(plan, Plan::Wait(_));
+}
+
+#[test]
 fn a_store_is_rebuilt_from_sound_peers_that_the_log_continues_followers_first() {
     let plan = |others: &[Standing]| m3(without_store()).plan(others, &[]);
     let from = |numbers: &[u64]| Plan::Rebuild(numbers.iter().flat_map(|n| urls(*n)).collect());

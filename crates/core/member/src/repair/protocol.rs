@@ -5,6 +5,7 @@
 
 use super::Promise;
 use super::recovery::Recovery;
+use crate::founding::FOUNDING_TERM;
 use crate::frontend::Frontend;
 use crate::identity::Identity;
 use serde::{Deserialize, Serialize};
@@ -165,6 +166,13 @@ impl Standing {
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.stage == Stage::Running && self.leader.is_some() && self.leader == self.id()
+    }
+
+    /// Whether it has seen an election. One that has not may have lost its disk: it has no vote before it
+    /// knows, and lists the founders, who may be long gone.
+    #[must_use]
+    pub fn has_taken_part(&self) -> bool {
+        self.stage == Stage::Other || self.log.term > FOUNDING_TERM
     }
 
     /// The member with these peer URLs.

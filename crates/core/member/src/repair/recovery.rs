@@ -16,7 +16,7 @@ use super::{Stage, Standing};
 use crate::boot::Options;
 use crate::boot_error::BootError;
 use crate::directory::{Layout, open_log_of};
-use crate::founding::{FOUNDING_TERM, founding_conf_state};
+use crate::founding::founding_conf_state;
 use crate::identity::Identity;
 use crate::snapshot::{EntryStream, StreamImport};
 use crate::store_jobs::StoreJob;
@@ -103,7 +103,7 @@ impl Recovery {
         let is_usable = |voter: &&Member| {
             usable
                 .clone()
-                .any(|one| one.id() == Some(voter.id) && has_taken_part(one))
+                .any(|one| one.id() == Some(voter.id) && one.has_taken_part())
         };
         let (have, all) = (voters.clone().filter(is_usable).count(), voters.count());
         if 2 * have > all {
@@ -142,7 +142,7 @@ impl Recovery {
     pub fn is_overtaken(&self, members: &[Member], others: &[Standing]) -> bool {
         let is_peer = |one: &&Standing| {
             let is_running =
-                one.stage == Stage::Other || (one.stage == Stage::Running && has_taken_part(one));
+                one.stage == Stage::Other || (one.stage == Stage::Running && one.has_taken_part());
             is_running
                 && one
                     .identity
@@ -269,11 +269,6 @@ impl Recovery {
             applied,
         }
     }
-}
-
-/// One that has not may have lost its disk, and has no vote before it knows.
-fn has_taken_part(one: &Standing) -> bool {
-    one.log.term > FOUNDING_TERM
 }
 
 fn check(survivors: &[Standing]) -> Result<(), Objection> {
