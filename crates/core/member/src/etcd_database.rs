@@ -95,7 +95,8 @@ pub fn has_database(view: &dyn DiskView, layout: &Layout) -> Result<bool, DiskEr
         .iter()
         .zip(NOTE_HEAD.bytes())
         .filter(|(a, b)| **a != *b);
-    let ours = wrong.count() <= found.len().div_ceil(4) || found.iter().all(|byte| *byte == 0);
+    let is_unwritten = found.iter().filter(|byte| **byte != 0).count() <= 1;
+    let ours = is_unwritten || wrong.count() <= found.len().div_ceil(4);
     Ok(!ours)
 }
 

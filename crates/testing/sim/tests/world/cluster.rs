@@ -93,6 +93,14 @@ fn a_corrupt_member_is_found() {
     }
 }
 
+/// A wiped founder lists members that are long gone; a bit flips in a note that was never synced.
+#[test]
+fn two_faults_that_rarely_meet_are_healed() {
+    for seed in [20_270_109_000_537, 20_270_109_000_595] {
+        assert_eq!(play(seed).violations, [""; 0], "seed {seed}");
+    }
+}
+
 #[test]
 fn a_run_is_its_seed() {
     let run = |seed| format!("{:?}", Cluster::new(Settings::from_seed(seed)).run());
