@@ -109,7 +109,7 @@ func floods(s *capped, scale int) map[string]flood {
 		Maintenance/Alarm Maintenance/Status Maintenance/Defragment Maintenance/MoveLeader
 		Auth/AuthEnable Auth/AuthDisable Auth/AuthStatus Auth/UserList Auth/UserDelete Auth/RoleList Auth/RoleDelete
 		Health/Check Health/List Health/Watch Insight/Top Insight/Slow Browse/Timeline
-		Overview/Members Overview/MoveLeader Overview/Caller Overview/Logout`) {
+		Overview/Members Overview/MoveLeader Overview/JoinToken Overview/ReplaceMember Overview/Caller Overview/Logout`) {
 		all[method] = light(`{}`)
 	}
 	return all
