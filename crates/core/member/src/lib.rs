@@ -46,6 +46,7 @@ pub mod joining;
 mod keeper;
 mod lease;
 mod log_writer;
+mod logged;
 mod messages;
 pub mod newcomer;
 mod own_proposals;
@@ -86,6 +87,7 @@ pub use identity::{Identity, RequestIds};
 pub use keeper::{CompletedJob, Keeper, KeeperInput, KeeperOutputs};
 pub use lease::{LeaseCounts, LeaseOptions, Lessor, Remaining, Renewers};
 pub use log_writer::{LogInput, LogOutputs, LogWriter};
+pub use logged::{Logged, apply_logged};
 pub use messages::{Awaited, Committed, Input, JobNews, LogAppend, Notice, Outputs, Witness};
 pub use own_proposals::OwnProposals;
 pub use progress::{Permit, Progress};
@@ -98,7 +100,7 @@ pub use space::{SpaceReport, first_segment, spare_bytes};
 pub use store_jobs::{Abandoned, JobResult, JobRunner, KeeperError, StoreJob};
 pub use tokens::{IssuedToken, Tokens};
 pub use unread::UnreadValues;
-pub use v2_store::{decode_entry as decode_v2_entry, members_of};
+pub use v2_store::members_of;
 pub use waiter::{Outcome, Waiter};
 pub use watch::{
     LongEvents, LongResponses, Pulled, WatchCounts, WatchHub, WatchOptions, WatchSession,

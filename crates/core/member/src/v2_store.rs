@@ -43,7 +43,7 @@ struct Published {
 
 /// Decodes a log entry of etcd 3.5 that publishes a member, or sets the version of the cluster.
 /// `None` for any other entry.
-pub fn decode_entry(bytes: Bytes) -> Option<InternalRaftRequest> {
+pub(crate) fn decode_entry(bytes: Bytes) -> Option<InternalRaftRequest> {
     let request = Request::decode(bytes).ok()?;
     let mut decoded = InternalRaftRequest {
         id: request.id,

@@ -168,9 +168,9 @@ pub(crate) fn repairs(config: &ServerConfig) -> Arc<Repairs> {
         },
         is_on: config.joining.repairs,
         learners_max: config.learners_max,
-        checks_peers: config.peer_tls.has_authority()
+        checks_peers: config.peer_tls.trusted_ca().is_some()
             && config.listen_peer_urls.iter().all(Url::is_tls),
-        checks_clients: clients.has_authority() || clients.client_cert_auth,
+        checks_clients: clients.trusted_ca().is_some() || clients.client_cert_auth,
     })
 }
 

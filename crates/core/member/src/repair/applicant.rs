@@ -103,8 +103,7 @@ impl Applicant {
     #[must_use]
     pub fn plan(&self, others: &[Standing], silent: &[String]) -> Plan {
         let own = self.data.identity();
-        let runs = |one: &&Standing| matches!(one.stage, Stage::Running | Stage::Other);
-        let running = others.iter().filter(runs);
+        let running = others.iter().filter(|one| one.runs());
         let (peers, foreign): (Vec<_>, Vec<_>) = running.partition(|one| self.belongs_to(one));
         let answers = Answers(peers);
         if let Some(twin) = others

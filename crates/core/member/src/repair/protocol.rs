@@ -162,6 +162,18 @@ impl Standing {
         self.identity.map(|identity| identity.member)
     }
 
+    /// Whether it runs a member, of any release.
+    #[must_use]
+    pub fn runs(&self) -> bool {
+        matches!(self.stage, Stage::Running | Stage::Other)
+    }
+
+    /// Whether it has usable data, and tells how far its log goes.
+    #[must_use]
+    pub fn has_data(&self) -> bool {
+        matches!(self.stage, Stage::Running | Stage::Stopped)
+    }
+
     /// Whether it leads.
     #[must_use]
     pub fn is_leader(&self) -> bool {

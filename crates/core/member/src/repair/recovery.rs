@@ -11,24 +11,21 @@
 //! changed on purpose, and in one step: the rename of its manifest.
 
 use super::files::{remove, write};
-use super::succession::{called, unused_id};
+use super::succession::{arrival_after, called, unused_id};
 use super::{Stage, Standing};
 use crate::boot::Options;
 use crate::boot_error::BootError;
 use crate::directory::{Layout, open_log_of};
 use crate::founding::founding_conf_state;
 use crate::identity::Identity;
+use crate::logged::apply_logged;
 use crate::snapshot::{EntryStream, StreamImport};
 use crate::store_jobs::StoreJob;
-use crate::v2_store;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tenet_base::disk::{DiskOp, DiskView, FilePath, Scratch};
 use tenet_base::{Index, MemberId, Term};
-use tenet_proto::nested::decode_entry;
-use tenet_proto::prost::Message as _;
-use tenet_proto::raftpb::{ConfChange, Entry};
-use tenet_state::{Arrival, Import, InitialCluster, Member, State, bootstrap_member_id};
+use tenet_state::{Import, InitialCluster, Member, State, bootstrap_member_id};
 
 /// By how much the revision is raised: more than the lost members can have been ahead.
 pub const REVISION_RAISED_BY: u64 = 100_000_000_000;
@@ -86,9 +83,8 @@ impl Recovery {
     /// If the quorum is not lost, or it is not known which survivor is best.
     pub fn choose(survivors: &[Standing]) -> Result<Recovery, Objection> {
         check(survivors)?;
-        let has_data = |one: &&Standing| matches!(one.stage, Stage::Running | Stage::Stopped);
         let is_removed = |id| survivors.iter().any(|one| one.removed.contains(&id));
-        let usable = survivors.iter().filter(has_data);
+        let usable = survivors.iter().filter(|one| one.has_data());
         let usable = usable.filter(|one| one.id().is_some_and(|id| !is_removed(id)));
         // A learner without any entry has nothing to give.
         let usable = usable.filter(|one| !one.members.is_empty());
@@ -141,8 +137,7 @@ impl Recovery {
     #[must_use]
     pub fn is_overtaken(&self, members: &[Member], others: &[Standing]) -> bool {
         let is_peer = |one: &&Standing| {
-            let is_running =
-                one.stage == Stage::Other || (one.stage == Stage::Running && one.has_taken_part());
+            let is_running = one.runs() && one.has_taken_part();
             is_running
                 && one
                     .identity
@@ -244,10 +239,7 @@ impl Recovery {
         applied: (Index, Term),
     ) -> InitialCluster {
         let successor = |old: &Member| {
-            let arrival = match old.is_learner {
-                true => Arrival::of(old.id).unwrap_or(Arrival::Learner),
-                false => Arrival::Voter,
-            };
+            let arrival = arrival_after(old);
             Member {
                 id: unused_id(arrival, &old.peer_urls, |id| removed.contains(&id)),
                 is_learner: true,
@@ -331,30 +323,12 @@ fn replay(
     if log.start.index == state.applied().0 {
         log.entries
             .iter()
-            .try_for_each(|entry| apply(&mut state, entry))?;
+            .try_for_each(|entry| apply_logged(&mut state, entry))
+            .map_err(failed)?;
     }
     state.publish();
     let term = Term(log.hard_state.term).max(state.applied().1);
     Ok((state, term))
-}
-
-fn apply(state: &mut State, entry: &Entry) -> Result<(), BootError> {
-    let (index, term, data) = (entry.index(), entry.term(), || entry.data.clone());
-    if crate::force_new_cluster::is_change(entry) {
-        let change = ConfChange::decode(data()).map_err(failed)?;
-        state
-            .apply_conf_change(index, term, &change)
-            .map_err(failed)?;
-    } else if entry.data.is_empty() {
-        state.apply_empty(index, term);
-    } else {
-        let request =
-            decode_entry(data()).or_else(|error| v2_store::decode_entry(data()).ok_or(error));
-        state
-            .apply_unasked(index, term, &request.map_err(failed)?)
-            .map_err(failed)?;
-    }
-    Ok(())
 }
 
 fn copy(state: &mut State, import: Import) -> Result<Import, BootError> {

@@ -136,10 +136,7 @@ impl Seats<'_> {
                 format!("removing {who}, which has lost its data"),
             )
         } else {
-            let arrival = match old.is_learner {
-                true => Arrival::of(old.id).unwrap_or(Arrival::Learner),
-                false => Arrival::Voter,
-            };
+            let arrival = arrival_after(old);
             self.add(
                 entrant,
                 placeholder(&entrant.name, &entrant.peer_urls),
@@ -195,6 +192,14 @@ impl Seats<'_> {
             change(ConfChangeType::AddLearnerNode, member.id, member.to_json()),
             text,
         )
+    }
+}
+
+/// What the successor of a member becomes: a learner stays one, unless it was to be promoted.
+pub(super) fn arrival_after(old: &Member) -> Arrival {
+    match old.is_learner {
+        true => Arrival::of(old.id).unwrap_or(Arrival::Learner),
+        false => Arrival::Voter,
     }
 }
 

@@ -7,10 +7,8 @@ use super::findings::Findings;
 use super::log::Read;
 use super::{Base, Replayed, state_config};
 use tenet_base::{Index, MemberId, Term};
-use tenet_member::decode_v2_entry;
-use tenet_proto::etcdserverpb::InternalRaftRequest;
-use tenet_proto::prost::Message as _;
-use tenet_proto::raftpb::{ConfChange, ConfState, Entry, EntryType};
+use tenet_member::{Logged, apply_logged};
+use tenet_proto::raftpb::{ConfState, Entry};
 use tenet_state::{Import, InitialCluster, Member, State};
 use tenet_store::Store;
 use tenet_wal::Log;
@@ -49,20 +47,8 @@ pub(super) fn run(
 fn apply_all(state: &mut State, entries: &[&Entry], commit: Index) -> Result<Replayed, String> {
     let mut committed_revision = state.revision();
     for entry in entries {
-        let (index, term) = (entry.index(), entry.term());
-        let applied = match decode(entry) {
-            Some(Decoded::Empty) => {
-                state.apply_empty(index, term);
-                Ok(())
-            }
-            Some(Decoded::Request(request)) => state.apply_unasked(index, term, &request).map(drop),
-            Some(Decoded::Change(change)) => {
-                state.apply_conf_change(index, term, &change).map(drop)
-            }
-            None => return Err(format!("entry {index} cannot be decoded")),
-        };
-        applied.map_err(|error| error.to_string())?;
-        if index <= commit {
+        apply_logged(state, entry)?;
+        if entry.index() <= commit {
             committed_revision = state.revision();
         }
     }
@@ -101,36 +87,15 @@ fn members_after<'a>(
         conf_state: ConfState::default(),
         applied: (Index(1), term),
     });
-    for decoded in entries.filter_map(decode) {
+    let is_about_members = |logged: &Logged| match logged {
+        Logged::Change(_) => true,
+        Logged::Request(request) => request.cluster_member_attr_set.is_some(),
+        Logged::Empty => false,
+    };
+    for logged in entries.filter_map(Logged::decode).filter(is_about_members) {
         let index = state.applied().0.next();
         // An entry about a member that is unknown here fails, and changes nothing.
-        match decoded {
-            Decoded::Change(change) => drop(state.apply_conf_change(index, term, &change)),
-            Decoded::Request(request) if request.cluster_member_attr_set.is_some() => {
-                drop(state.apply_unasked(index, term, &request));
-            }
-            Decoded::Request(_) | Decoded::Empty => {}
-        }
+        drop(logged.apply(&mut state, index, term));
     }
     state.members().cloned().collect()
-}
-
-enum Decoded {
-    Empty,
-    Request(Box<InternalRaftRequest>),
-    Change(ConfChange),
-}
-
-fn decode(entry: &Entry) -> Option<Decoded> {
-    let data = || entry.data.clone();
-    match EntryType::try_from(entry.entry_type).ok()? {
-        EntryType::Normal if entry.data.is_empty() => Some(Decoded::Empty),
-        EntryType::Normal => {
-            let request = tenet_proto::nested::decode_entry(data()).ok();
-            let request = request.or_else(|| decode_v2_entry(data()))?;
-            Some(Decoded::Request(Box::new(request)))
-        }
-        EntryType::ConfChange => ConfChange::decode(data()).ok().map(Decoded::Change),
-        EntryType::ConfChangeV2 => None,
-    }
 }

@@ -55,11 +55,8 @@ impl Peers {
 
     async fn ask_report(&self, id: MemberId) -> Result<(SelfReport, Duration), CallError> {
         let urls = self.urls_of(id);
-        let report = self.client.self_report(&urls).await?;
-        if let Some(report) = report
-            .clone()
-            .filter(|report| out_of_service(report).is_some())
-        {
+        let mut report = self.client.self_report(&urls).await?;
+        if let Some(report) = report.take_if(|report| out_of_service(report).is_some()) {
             return Ok((report, Duration::ZERO));
         }
         // The connection is open by now, and this request takes the peer no work.

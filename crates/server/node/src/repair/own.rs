@@ -90,9 +90,7 @@ impl Peers {
         let mut running = survey(&self.client, urls_of(&others).collect(), own)
             .await
             .standings;
-        running.retain(|one| {
-            matches!(one.stage, Stage::Running | Stage::Other) && !self.repairs.is_own(one)
-        });
+        running.retain(|one| one.runs() && !self.repairs.is_own(one));
         let voters: Vec<&Member> = others.iter().filter(|member| !member.is_learner).collect();
         let answers = |voter: &&&Member| {
             running

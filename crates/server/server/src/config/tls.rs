@@ -62,11 +62,6 @@ pub struct TlsFlags {
 }
 
 impl TlsFlags {
-    /// Whether callers over TLS need a certificate of an authority that the flags name.
-    pub(crate) fn has_authority(&self) -> bool {
-        !self.trusted_ca.is_empty()
-    }
-
     /// The flags for peers.
     pub(super) fn of_peers(settings: &Settings) -> TlsFlags {
         TlsFlags::new(settings, &security::OF_PEERS)

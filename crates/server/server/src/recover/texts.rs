@@ -35,7 +35,7 @@ pub(super) fn table(survivors: &Survivors) -> String {
             (Stage::Repairing, Place::Running) => "running, data unusable",
             (Stage::Repairing, _) => "stopped, data unusable",
         };
-        let has_data = matches!(one.stage, Stage::Running | Stage::Stopped);
+        let has_data = one.has_data();
         let numbers = [
             one.log.last.0.to_string(),
             one.log.last.1.to_string(),
@@ -114,11 +114,7 @@ pub(super) fn plan(survivors: &Survivors, recovery: &Recovery) -> String {
 fn loss(survivors: &Survivors, recovery: &Recovery, best: &Standing) -> String {
     let has_data = |member: &&Member| {
         let mut all = survivors.standings.iter();
-        all.any(|one| {
-            one.id() == Some(member.id)
-                && !one.is_damaged
-                && matches!(one.stage, Stage::Running | Stage::Stopped)
-        })
+        all.any(|one| one.id() == Some(member.id) && !one.is_damaged && one.has_data())
     };
     let voters = best.members.iter().filter(|member| !member.is_learner);
     let gone: Vec<&Member> = voters.clone().filter(|member| !has_data(member)).collect();
