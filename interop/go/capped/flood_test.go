@@ -100,6 +100,7 @@ func floods(s *capped, scale int) map[string]flood {
 		"Browse/Search":   heavy(span + `,"pattern":"\\w{3}","regex":true}`),
 		"Browse/History":  light(`{"span":{` + one + `}}`),
 		"Browse/Changes":  heavy(span + `}`),
+		"Browse/Read":     light(`{` + one + `}`),
 		"Browse/Decode":   light(`{"value":` + value + `}`),
 	}
 	// Neither their requests nor their responses grow with the data, or they are rejected before they could
@@ -109,7 +110,8 @@ func floods(s *capped, scale int) map[string]flood {
 		Maintenance/Alarm Maintenance/Status Maintenance/Defragment Maintenance/MoveLeader
 		Auth/AuthEnable Auth/AuthDisable Auth/AuthStatus Auth/UserList Auth/UserDelete Auth/RoleList Auth/RoleDelete
 		Health/Check Health/List Health/Watch Insight/Top Insight/Slow Browse/Timeline
-		Overview/Members Overview/MoveLeader Overview/JoinToken Overview/ReplaceMember Overview/Caller Overview/Logout`) {
+		Overview/Members Overview/MoveLeader Overview/JoinToken Overview/ReplaceMember Overview/Promote
+		Overview/Caller Overview/Logout`) {
 		all[method] = light(`{}`)
 	}
 	return all

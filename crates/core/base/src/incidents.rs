@@ -44,6 +44,8 @@ pub enum Incident {
     /// A member is removed before its successor is added, so that a crash in between looks like a
     /// removal by an operator (bitnami/charts 1640).
     RemovedFirst,
+    /// Runs of an archive are deleted before the run that replaces them was read back.
+    MergeUnproven,
 }
 
 #[cfg(feature = "instrumented")]
@@ -53,7 +55,7 @@ mod switch {
 
     impl Incident {
         /// All known bugs.
-        pub const ALL: [Incident; 16] = [
+        pub const ALL: [Incident; 17] = [
             Incident::AppliedApart,
             Incident::RevisionOfKeys,
             Incident::SnapshotAhead,
@@ -70,6 +72,7 @@ mod switch {
             Incident::RejoinKeepsId,
             Incident::RollbackUnnoticed,
             Incident::RemovedFirst,
+            Incident::MergeUnproven,
         ];
     }
 

@@ -281,6 +281,27 @@ pub const JOIN_TOKEN_MS: u64 = 15 * 60 * 1_000;
 /// At the limit: the oldest becomes invalid.
 pub const JOIN_TOKENS_MAX: usize = 64;
 
+// table: archive
+
+/// Size of the WAL up to which a member keeps entries that the archive lacks, if the disk can spare twice as much.
+/// At the limit: the archive gets a gap, which a new base closes.
+pub const ARCHIVE_LOG_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// Seconds with a write whose time a member remembers for the archive.
+/// At the limit: older entries are shipped, but only by their revision can they be restored.
+pub const ARCHIVE_SECONDS_MAX: usize = 50_000;
+/// Objects in an archive.
+/// At the limit: it is neither read nor written; lower `--backup-retention`.
+pub const ARCHIVE_OBJECTS_MAX: usize = 1_000_000;
+/// Size of an object of an archive, compressed or not.
+/// At the limit: it counts as damaged.
+pub const ARCHIVE_OBJECT_BYTES_MAX: usize = 1024 * 1024 * 1024;
+/// Free space that an archive in a directory leaves on its file system, or a tenth of a smaller one.
+/// At the limit: nothing is shipped; old objects still expire.
+pub const ARCHIVE_RESERVE_BYTES: u64 = 4 * 1024 * 1024 * 1024;
+/// States from the archive that a member keeps open for the console. It reads one at a time.
+/// At the limit: the oldest is closed.
+pub const ARCHIVE_VIEWS_MAX: usize = 2;
+
 // table: proxies
 
 /// Size of a request, as in etcd's proxy.

@@ -127,7 +127,7 @@ fn compact_revision(view: &View) -> i64 {
     view.compact_revision().map_or(0, Revision::get)
 }
 
-fn version(view: &View, found: KeyRevision) -> KeyVersion {
+pub(crate) fn version(view: &View, found: KeyRevision) -> KeyVersion {
     KeyVersion {
         mod_revision: found.mod_revision(),
         version: found.version(),

@@ -7,6 +7,7 @@
 //!
 //! This crate knows neither users nor threads: the caller checks the rights for the span.
 
+mod across;
 mod changes;
 mod cursor;
 mod page;
@@ -15,6 +16,7 @@ mod search;
 mod timeline;
 mod tree;
 
+pub use across::ChangesAcross;
 pub use changes::{Changes, History};
 pub use pattern::PatternError;
 pub use search::Search;

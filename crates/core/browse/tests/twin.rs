@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tenet_base::sizes::BROWSE_STEP_KEYS;
 use tenet_base::{Index, LeaseId, Term};
-use tenet_browse::{Changes, Children, History, Outline, Query, Search};
+use tenet_browse::{Changes, ChangesAcross, Children, History, Outline, Query, Search};
 use tenet_mvcc::{Mvcc, MvccError, View};
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;
@@ -165,6 +165,32 @@ proptest! {
             prop_assert_eq!(found, &expected[..expected.len().min(5)]);
             prop_assert_eq!(history.more, expected.len() > 5);
         }
+    }
+
+    #[test]
+    fn changes_across_a_compaction_are_the_difference_of_two_states(
+        writes in writes(4),
+        (since, only_deleted, limit) in (0..300_usize, any::<bool>(), 1..9_u32),
+    ) {
+        let (mut old, mut new) = (Mvcc::default(), Mvcc::default());
+        let since = apply(&mut old, &writes[..since % (writes.len() + 1)]).len() - 1;
+        let states = apply(&mut new, &writes);
+        let now = states.len() - 1;
+        new.compact(now as i64).expect("a known revision");
+        new.step_maintenance(usize::MAX);
+        let (older, view) = (publish(&mut old), publish(&mut new));
+        let request = ChangesRequest { since: since as i64, only_deleted, limit, span: None };
+        let (mut rest, mut found) = (all(0), Vec::new());
+        while !rest.key.is_empty() {
+            let page = run(&view, ChangesAcross::new(&rest, &request, Arc::clone(&older)));
+            found.extend(page.changes.into_iter().map(|one| (one.key, one.before.map(|old| old.mod_revision))));
+            rest.key = page.next;
+        }
+        let at = |revision: usize, key| states[revision].get(key).map(|kv| kv.mod_revision);
+        let keys = states[since].keys().chain(states[now].keys());
+        let keys = keys.filter(|key| at(since, *key) != at(now, *key) && !(only_deleted && at(now, *key).is_some()));
+        let expected: BTreeMap<_, _> = keys.map(|key| (key.clone(), at(since, key))).collect();
+        prop_assert_eq!(found, Vec::from_iter(expected));
     }
 
     #[test]

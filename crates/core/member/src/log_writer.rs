@@ -21,9 +21,10 @@ use std::sync::Arc;
 use tenet_base::Index;
 use tenet_base::disk::{Completion, Disk, DiskError, DiskOp, Token};
 use tenet_base::incidents::{Incident, planted};
+use tenet_base::limits::ARCHIVE_LOG_BYTES_MAX;
 use tenet_base::sizes::LOG_BATCH_BYTES_MAX;
 use tenet_proto::raftpb::{Entry, HardState};
-use tenet_wal::{Position, Preparation, WalWriter};
+use tenet_wal::{Position, Preparation, Span, WalWriter};
 
 /// An input of the log writer.
 #[derive(Debug)]
@@ -183,6 +184,19 @@ impl LogWriter {
         ops
     }
 
+    /// Locates the durable entries `lo..hi`, if this process has read or written them all.
+    #[must_use]
+    pub fn locate(&self, lo: Index, hi: Index) -> Option<Span> {
+        self.wal.locate(lo, hi).ok()
+    }
+
+    /// The first entry that the archive still needs, unless the log has grown too long to wait for it.
+    fn unarchived(&self) -> Index {
+        let needed = self.progress.unarchived();
+        let needed = needed.filter(|_| self.wal.size_bytes() < ARCHIVE_LOG_BYTES_MAX);
+        needed.unwrap_or(Index(u64::MAX))
+    }
+
     /// Whether a submission is in flight.
     pub fn is_busy(&self) -> bool {
         self.in_flight.is_some()
@@ -294,7 +308,7 @@ impl LogWriter {
             let (release_through, keep) = if self.low || self.progress.damaged_segment().is_some() {
                 (position.index, 1)
             } else {
-                (release_through, self.keep_segments)
+                (release_through.min(self.unarchived()), self.keep_segments)
             };
             self.wal.release(release_through, keep, &mut ops);
         }

@@ -43,6 +43,8 @@ pub struct Progress {
     damaged_segment: AtomicU64,
     /// How often the WAL was rid of damage since the start.
     mended_logs: AtomicU64,
+    /// The first entry that the log keeps for the archive; zero if it keeps none.
+    unarchived: AtomicU64,
     store_bytes: AtomicU64,
     leader_changes: AtomicU64,
     proposals: AtomicUsize,
@@ -165,6 +167,16 @@ impl Progress {
             self.mended_logs.fetch_add(1, Ordering::Relaxed);
         }
         cleared.is_ok()
+    }
+
+    pub(crate) fn unarchived(&self) -> Option<Index> {
+        Some(Index(self.unarchived.load(Ordering::Relaxed))).filter(|index| !index.is_zero())
+    }
+
+    /// Asks the log to keep the entries from this one on, as far as its limit and the disk allow.
+    pub fn set_unarchived(&self, first: Option<Index>) {
+        let first = first.map_or(0, |index| index.get().max(1));
+        self.unarchived.store(first, Ordering::Relaxed);
     }
 
     /// About the size of a snapshot.

@@ -97,7 +97,8 @@ impl Tokens {
         }
     }
 
-    pub(crate) fn assign(&self, token: &str, user: &str) {
+    /// Registers a token. Its text must end with a dot and an index that no other token has.
+    pub fn assign(&self, token: &str, user: &str) {
         let now_ms = self.now_ms.load(Ordering::Relaxed);
         let Some(index) = index_of(token.as_bytes()) else {
             return;

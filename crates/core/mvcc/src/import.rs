@@ -69,6 +69,29 @@ impl Import {
         }
     }
 
+    /// Goes on with keys that were never flushed, so that their revision can be raised.
+    #[must_use]
+    pub fn resume(mvcc: Mvcc) -> Self {
+        Import {
+            tree: mvcc.tree,
+            store: mvcc.store,
+            last: Rev::new(mvcc.revision, 0),
+            ..Import::default()
+        }
+    }
+
+    /// Takes the scratch space back, for [`Mvcc::spill`].
+    ///
+    /// # Errors
+    /// If it has failed.
+    pub fn take_scratch(&mut self) -> Result<Option<Box<dyn Scratch>>, DiskError> {
+        match std::mem::take(&mut self.values) {
+            Values::Memory => Ok(None),
+            Values::Scratch(scratch) => Ok(Some(scratch)),
+            Values::Unwritten(error) => Err(error),
+        }
+    }
+
     /// Keeps the values in `scratch`, as long as it has space. Then memory takes
     /// `SNAPSHOT_UNWRITTEN_BYTES_MAX` more.
     #[must_use]

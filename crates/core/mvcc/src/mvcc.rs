@@ -10,6 +10,7 @@ use arc_swap::ArcSwap;
 use arrayvec::ArrayVec;
 use std::cell::OnceCell;
 use std::sync::Arc;
+use tenet_base::disk::{DiskError, Scratch};
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{Index, Revision, Term};
 use tenet_store::{
@@ -245,6 +246,14 @@ impl Mvcc {
             tables,
             index: with_index.then(|| Box::new(IndexWriter::new(&view)) as Chunks),
         })
+    }
+
+    /// Moves values out of memory before the first flush: see [`Store::spill`].
+    ///
+    /// # Errors
+    /// If they cannot be written.
+    pub fn spill(&mut self, scratch: &mut dyn Scratch) -> Result<(), DiskError> {
+        self.store.spill(scratch)
     }
 
     /// Makes the first flush replace the files of `other`: see [`Store::supersede`].

@@ -7,7 +7,7 @@
 //! are rejected, never dropped.
 
 use crate::alarm::Alarms;
-use crate::members::Member;
+use crate::members::{Member, Members};
 use crate::state::{Config, State};
 use crate::tables::{
     APPLIED, Bucket, CLUSTER_VERSION, CONF_STATE, FINISHED_COMPACTION, SCHEDULED_COMPACTION,
@@ -132,6 +132,14 @@ impl Import {
         }
     }
 
+    /// See [`tenet_mvcc::Import::take_scratch`].
+    ///
+    /// # Errors
+    /// If it has failed.
+    pub fn take_scratch(&mut self) -> Result<Option<Box<dyn Scratch>>, DiskError> {
+        self.keys.take_scratch()
+    }
+
     /// Prepares for the next entries, which have these values: see [`tenet_mvcc::Import::prefetch`].
     pub fn prefetch<'a>(&mut self, bucket: &[u8], values: impl Iterator<Item = &'a [u8]>) {
         if bucket == crate::Export::KEYS.as_bytes() {
@@ -242,6 +250,47 @@ impl Import {
         let restored = tables.leases.finish_restore(&mvcc.views().load(), &OneCore);
         restored.expect("each of these keys was taken once, from its newest record");
         State::of(config, mvcc, tables)
+    }
+}
+
+impl State {
+    /// Moves values out of memory before the first flush: see [`tenet_mvcc::Mvcc::spill`].
+    ///
+    /// # Errors
+    /// If they cannot be written.
+    pub fn spill(&mut self, scratch: &mut dyn Scratch) -> Result<(), DiskError> {
+        self.mvcc.spill(scratch)
+    }
+
+    /// Gives a state that was never flushed other members and another log. The ids in `barred` count as
+    /// removed. With `raised_by` it is the start of a new cluster, as after [`Import::bump`] and
+    /// [`Import::finish`]. Otherwise later entries have the same effects on it as before.
+    ///
+    /// # Errors
+    /// If there is no such revision.
+    pub fn refound(
+        self,
+        beginning: InitialCluster,
+        barred: &[MemberId],
+        raised_by: Option<u64>,
+    ) -> Result<State, ImportError> {
+        let (mut tables, mut compacted) = (self.tables, self.mvcc.compact_revision());
+        let mut keys = tenet_mvcc::Import::resume(self.mvcc);
+        if let Some(by) = raised_by {
+            compacted = Some(keys.bump(by)?);
+            tables.alarms = Alarms::default();
+        }
+        tables.members = Members::default();
+        for member in beginning.members {
+            tables.members.restore(member);
+        }
+        for id in barred {
+            tables.members.restore_removed(*id);
+        }
+        tables.conf_state = beginning.conf_state;
+        (tables.applied, tables.term) = beginning.applied;
+        let mvcc = keys.finish(compacted, tables.applied, tables.term);
+        Ok(State::of(self.config, mvcc, tables))
     }
 }
 

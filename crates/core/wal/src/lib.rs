@@ -36,7 +36,10 @@ mod window;
 mod writer;
 
 pub use error::WalError;
-pub use open::{Cut, Damage, From, Log, Opened, Outline, exists, open, open_with, outline, read};
+pub use open::{
+    Cut, Damage, From, Log, Opened, Outline, exists, locate_committed, open, open_with, outline,
+    read,
+};
 pub use payload::{Metadata, Position};
 pub use read_back::{Span, entries};
 pub use scrub::{Extent, Scrub, Scrubbed};

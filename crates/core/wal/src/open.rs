@@ -4,6 +4,7 @@ use crate::error::WalError;
 use crate::log_map::Place;
 use crate::name::{self, SegmentName};
 use crate::payload::{Metadata, Position};
+use crate::read_back::Span;
 use crate::replay::{Replay, Replayed};
 use crate::scan::{End, scan};
 use crate::tail::Verdict;
@@ -238,6 +239,22 @@ pub fn outline(view: &dyn DiskView, dir: &FilePath) -> Result<Outline, WalError>
     let segments = list_segments(view, dir)?.segments;
     check_sequence(dir, &segments)?;
     outline_of(view, dir, &segments)
+}
+
+/// Locates all committed entries of the log in `dir`. A writer knows only the segments that its start
+/// has read, and those after them.
+///
+/// # Errors
+/// As [`read`].
+pub fn locate_committed(view: &dyn DiskView, dir: &FilePath) -> Result<Span, WalError> {
+    let segments = list_segments(view, dir)?.segments;
+    check_sequence(dir, &segments)?;
+    let mut replay = Replay::new(base_of(segments[0]), None);
+    scan(view, dir, &segments, &mut replay)?;
+    let Replayed { map, state, .. } = replay.finish();
+    let (lo, hi) = (map.base() + 1, state.commit.min(map.last()) + 1);
+    let runs = map.runs(lo, hi);
+    Ok(Span::new(dir.clone(), Index(lo), Index(hi), runs))
 }
 
 fn outline_of(

@@ -1,5 +1,4 @@
-//! Reads older entries back from the segments, for followers that need more than the consensus core
-//! keeps in memory.
+//! Reads entries back from the segments while the log is being written, for the archive.
 
 use crate::error::WalError;
 use crate::frame::parse_record;
@@ -25,6 +24,16 @@ impl Span {
     pub(crate) fn new(dir: FilePath, lo: Index, hi: Index, runs: Vec<Run>) -> Span {
         Span { dir, lo, hi, runs }
     }
+
+    /// Its part from `lo` up to `hi` or its own end; `None` if it lacks entry `lo`.
+    #[must_use]
+    pub fn part(&self, lo: Index, hi: Index) -> Option<Span> {
+        let is_needed = |run: &&Run| run.last >= lo.get() && run.first < hi.get();
+        (self.lo..self.hi).contains(&lo).then(|| {
+            let runs = self.runs.iter().filter(is_needed).copied().collect();
+            Span::new(self.dir.clone(), lo, hi.min(self.hi), runs)
+        })
+    }
 }
 
 /// Reads the entries of `span` in order, at most `max_bytes` of encoded length, but at least one.
@@ -39,9 +48,15 @@ pub fn entries(view: &dyn DiskView, span: &Span, max_bytes: u64) -> Result<Vec<E
         max_bytes,
         entries: Vec::new(),
     };
-    for run in &span.runs {
-        if reader.read_run(view, &span.dir, run)? {
-            break;
+    for runs in span
+        .runs
+        .chunk_by(|a, b| a.place.segment == b.place.segment)
+    {
+        let mut window = Window::open(view, runs[0].place.segment.path(&span.dir))?;
+        for run in runs {
+            if reader.read_run(&mut window, run)? {
+                return Ok(reader.entries);
+            }
         }
     }
     Ok(reader.entries)
@@ -57,21 +72,15 @@ struct EntryReader {
 
 impl EntryReader {
     /// Reads the requested entries of one run. Returns whether reading is complete.
-    fn read_run(
-        &mut self,
-        view: &dyn DiskView,
-        dir: &FilePath,
-        run: &Run,
-    ) -> Result<bool, WalError> {
-        let mut window = Window::open(view, run.place.segment.path(dir))?;
+    fn read_run(&mut self, window: &mut Window<'_>, run: &Run) -> Result<bool, WalError> {
         let (mut offset, mut crc) = (run.place.offset, run.place.crc);
         while self.next <= run.last && self.next < self.hi {
-            let frame = frame_at(&mut window, offset)?;
+            let frame = frame_at(window, offset)?;
             let record = frame.as_ref().and_then(|(bytes, _)| parse_record(bytes));
             let record = record.filter(|record| record.follows(crc));
             let (Some((_, len)), Some(record)) = (&frame, record) else {
                 return Err(damaged(
-                    &window,
+                    window,
                     offset,
                     "a record that was valid is now damaged",
                 ));
@@ -88,7 +97,7 @@ impl EntryReader {
                 }
                 Some(_) => {}
                 None => {
-                    return Err(damaged(&window, offset, "a record does not match its kind"));
+                    return Err(damaged(window, offset, "a record does not match its kind"));
                 }
             }
             offset += len.frame();

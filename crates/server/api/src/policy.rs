@@ -169,12 +169,14 @@ impl Method {
             | Method::BrowseSearch
             | Method::BrowseHistory
             | Method::BrowseChanges => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::span),
+            Method::BrowseRead => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::range),
             Method::BrowseTimeline | Method::BrowseDecode => row(Local, NotNeeded, Serves, Limits::None, User),
 
             Method::OverviewMembers => row(Local, NotNeeded, Serves, Limits::None, User),
             Method::OverviewMoveLeader => row(Local, Needed, Rejects, Limits::None, Root),
             Method::OverviewJoinToken => row(Local, NotNeeded, Rejects, Limits::None, Root),
             Method::OverviewReplaceMember => row(Write, Needed, Rejects, Proposal, Root),
+            Method::OverviewPromote => row(Local, NotNeeded, Serves, Limits::None, Root),
             Method::OverviewCaller | Method::OverviewLogout => row(Local, NotNeeded, Serves, Limits::None, Open),
 
             Method::AuthStatus => row(Read, Needed, Rejects, Limits::None, Open),

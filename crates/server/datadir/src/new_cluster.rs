@@ -6,7 +6,7 @@
 //! a log.
 
 use tenet_base::disk::{DiskOp, DiskView};
-use tenet_base::{Index, Term};
+use tenet_base::{Index, MemberId, Term};
 use tenet_member::directory::{Layout, create_member_dir, create_store_dir};
 use tenet_member::founding::{founding_conf_state, founding_entries, founding_identity};
 use tenet_member::{BootError, Founder, Identity, JobRunner, StoreJob, first_segment};
@@ -15,11 +15,13 @@ use tenet_store::Store;
 use tenet_wal::Position;
 
 /// The cluster that a snapshot is restored into.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NewCluster {
     founders: Vec<Founder>,
     token: String,
     identity: Identity,
+    /// Present if the log begins at the state, not with the founders: what else to write.
+    without_log: Option<Vec<DiskOp>>,
 }
 
 /// The steps that write a data directory, in order.
@@ -46,7 +48,46 @@ impl NewCluster {
             founders,
             token: token.to_owned(),
             identity,
+            without_log: None,
         })
+    }
+
+    /// The member itself, and the other founders.
+    #[must_use]
+    pub fn founders(&self) -> (Founder, Vec<Founder>) {
+        let mut others = self.founders.clone();
+        let own = others
+            .iter()
+            .position(|one| self.id_of(one) == self.identity.member);
+        (
+            others.remove(own.expect("it is among the founders")),
+            others,
+        )
+    }
+
+    /// The same cluster, but founded by this member alone and under another id.
+    #[must_use]
+    pub fn founded_by(mut self, member: MemberId) -> Self {
+        self.founders = vec![self.founders().0];
+        self.identity.member = member;
+        self
+    }
+
+    /// For a state that continues the log of another cluster. `last` is run before the directory gets its name.
+    #[must_use]
+    pub fn without_log(self, last: Vec<DiskOp>) -> Self {
+        let without_log = Some(last);
+        NewCluster {
+            without_log,
+            ..self
+        }
+    }
+
+    fn id_of(&self, founder: &Founder) -> MemberId {
+        match self.founders.len() {
+            1 => self.identity.member,
+            _ => bootstrap_member_id(&founder.peer_urls, &self.token),
+        }
     }
 
     /// The ids of the member and its cluster.
@@ -65,7 +106,7 @@ impl NewCluster {
     #[must_use]
     pub fn beginning(&self) -> InitialCluster {
         let member = |founder: &Founder| Member {
-            id: bootstrap_member_id(&founder.peer_urls, &self.token),
+            id: self.id_of(founder),
             peer_urls: founder.peer_urls.clone(),
             name: founder.name.clone(),
             ..Member::default()
@@ -85,16 +126,22 @@ impl NewCluster {
     #[must_use]
     pub fn directory(&self, state: &mut State, view: &dyn DiskView) -> NewDirectory {
         let (applied, term) = state.applied();
-        let id_of = |founder: &Founder| bootstrap_member_id(&founder.peer_urls, &self.token);
-        let (mut hard_state, entries) = founding_entries(&self.founders, id_of);
-        assert!(
-            (applied.get(), term.get()) == (hard_state.commit, hard_state.term),
-            "the log ends at {}, but the state has applied {applied} of term {term}",
-            hard_state.commit
-        );
-        // As in etcd's restore.
         let conf_state = state.conf_state().clone();
-        hard_state.vote = conf_state.voters.first().copied().unwrap_or(0);
+        let (hard_state, entries) = match self.without_log {
+            Some(_) => Default::default(),
+            None => {
+                let (mut hard_state, entries) =
+                    founding_entries(&self.founders, |one| self.id_of(one));
+                assert!(
+                    (applied.get(), term.get()) == (hard_state.commit, hard_state.term),
+                    "the log ends at {}, but the state has applied {applied} of term {term}",
+                    hard_state.commit
+                );
+                // As in etcd's restore.
+                hard_state.vote = conf_state.voters.first().copied().unwrap_or(0);
+                (hard_state, entries)
+            }
+        };
         let layout = Layout::new();
         let wal = first_segment(view, &layout, tenet_wal::Options::default());
         let metadata = self.identity.into();
@@ -107,6 +154,7 @@ impl NewCluster {
             conf_state: Some(conf_state),
         };
         writer.save_position(&position, &mut log);
+        log.extend(self.without_log.iter().flatten().cloned());
         NewDirectory {
             prepare: [create_member_dir(&layout), create_store_dir(&layout)].concat(),
             runner: JobRunner::of_new_directory(),

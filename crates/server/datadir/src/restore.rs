@@ -84,6 +84,15 @@ impl RestoreTarget {
     /// If a directory is in use or cannot be created.
     pub fn begin(&self) -> Result<Restore<'_>, RestoreError> {
         self.check()?;
+        self.begin_beside_others()
+    }
+
+    /// Like [`RestoreTarget::begin`], for a server whose data directory has no member. It may have other files,
+    /// such as `lost+found` or what a repair has set aside.
+    ///
+    /// # Errors
+    /// If the directory is in use or cannot be created.
+    pub fn begin_beside_others(&self) -> Result<Restore<'_>, RestoreError> {
         let new_dirs = self.data_dir.ancestors().take_while(|dir| !dir.exists());
         let new_dirs = new_dirs.collect();
         make_private(&self.data_dir)?;
@@ -143,7 +152,6 @@ impl Restore<'_> {
     /// # Errors
     /// If a directory is in use or the disk fails; then everything written is removed.
     pub fn finish(self, cluster: &NewCluster, state: &mut State) -> Result<(), RestoreError> {
-        self.target.check()?;
         let wal_dir = self.target.wal_dir.as_deref();
         let log_was_there = wal_dir.is_some_and(Path::exists);
         let written = self.write(cluster, state);

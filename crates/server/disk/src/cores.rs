@@ -7,7 +7,8 @@ use tenet_base::cores::Cores;
 const START_THREADS_MAX: usize = 8;
 
 /// The cores that the affinity and the CPU quota of the process allow.
-pub(crate) struct RealCores;
+#[derive(Clone, Copy, Debug)]
+pub struct RealCores;
 
 impl Cores for RealCores {
     fn helpers(&self) -> usize {

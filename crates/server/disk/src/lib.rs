@@ -24,12 +24,13 @@ mod tests;
 mod view;
 
 pub use closer::remove_large_file;
+pub use cores::RealCores;
 pub use late_writes::LateWrites;
 pub use pacer::Pacer;
 pub use scratch::ScratchFile;
 pub use snapshot_space::SnapshotSpace;
 pub use system::raise_descriptor_limit;
-pub use system::{ignore_missing, uninterrupted};
+pub use system::{ignore_missing, space, uninterrupted};
 
 pub use lock_holder::lock_holder;
 pub use memory::cached_bytes_max;

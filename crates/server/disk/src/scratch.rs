@@ -57,6 +57,13 @@ impl ScratchFile {
         }
     }
 
+    /// For a file in the data directory of a running member, which must not take the space that it needs.
+    #[must_use]
+    pub fn beside_member(self, data_dir: std::path::PathBuf) -> Self {
+        let space = Some(SnapshotSpace::new(data_dir));
+        ScratchFile { space, ..self }
+    }
+
     /// For the first store of a member that is not running. Drafts go into `dir`, on the file system of that
     /// store, and the caller must wait for `writes` before it flushes.
     ///

@@ -67,7 +67,7 @@ pub(crate) fn list(path: &Path) -> io::Result<Option<Vec<String>>> {
 }
 
 /// The space of the file system that has `path`.
-pub(crate) fn space(path: &Path) -> io::Result<DiskSpace> {
+pub fn space(path: &Path) -> io::Result<DiskSpace> {
     let found = uninterrupted(|| Ok(rustix::fs::statvfs(path)?))?;
     Ok(DiskSpace {
         free_bytes: found.f_bavail.saturating_mul(found.f_frsize),

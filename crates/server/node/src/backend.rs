@@ -89,7 +89,7 @@ impl Backend for Node {
     }
 
     fn serves_reads(&self) -> bool {
-        self.learner_reads || !self.is_learner()
+        self.learner_reads || !self.is_learner() || self.is_standby()
     }
 
     fn held_back(&self) -> Option<String> {

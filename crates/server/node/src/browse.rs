@@ -5,13 +5,14 @@
 
 use crate::Node;
 use crate::reads::read_error;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tenet_api::{Backend as _, BrowseService, Call, Messages, Status};
 use tenet_base::Revision;
-use tenet_browse::{Changes, Children, History, Outline, Query, Search};
+use tenet_browse::{Changes, ChangesAcross, Children, History, Outline, Query, Search};
 use tenet_member::AuthInfo;
 use tenet_mvcc::{MvccError, View};
-use tenet_proto::etcdserverpb::RangeRequest;
+use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse};
 use tenet_proto::tenetpb::{self as pb, Moment, Span};
 use tenet_proto::{ApiError, Code};
 use tenet_state::check_range;
@@ -54,9 +55,25 @@ impl BrowseService for Node {
         request: pb::ChangesRequest,
     ) -> Result<pb::ChangesResponse, Status> {
         let span = self.admit(request.span.as_ref()).await?;
-        let (_, mut response) = self
-            .respond(call, &span, Changes::new(&span, &request))
-            .await?;
+        let who = self.user_of(call);
+        let newer = self.view_of(&span, &who).await?;
+        let older = match newer.resolve(request.since) {
+            Err(MvccError::Compacted) => self.past_view(&who, request.since).await?,
+            _ => None,
+        };
+        drop(newer);
+        let mut response = match older {
+            Some(older) => {
+                self.respond(call, &span, ChangesAcross::new(&span, &request, older))
+                    .await?
+                    .1
+            }
+            None => {
+                self.respond(call, &span, Changes::new(&span, &request))
+                    .await?
+                    .1
+            }
+        };
         response.header = Some(self.header());
         Ok(response)
     }
@@ -94,17 +111,46 @@ impl BrowseService for Node {
         })
     }
 
+    async fn read(&self, call: &Call, request: RangeRequest) -> Result<RangeResponse, Status> {
+        if !request.range_end.is_empty() {
+            return Err(invalid("this call reads one key; leave out range_end"));
+        }
+        let span = Span {
+            key: request.key.clone(),
+            revision: request.revision,
+            serializable: request.serializable,
+            ..Span::default()
+        };
+        let (span, who) = (self.admit(Some(&span)).await?, self.user_of(call));
+        let found = self
+            .browse(&span, &who, move |view| view.range(&request))
+            .await?;
+        Ok(RangeResponse {
+            header: Some(self.header()),
+            kvs: found.kvs,
+            more: found.more,
+            count: found.count,
+        })
+    }
+
     async fn timeline(
         &self,
-        _: &Call,
-        _: pb::TimelineRequest,
+        call: &Call,
+        request: pb::TimelineRequest,
     ) -> Result<pb::TimelineResponse, Status> {
+        let who = self.user_of(call);
+        let found = match request.unix_s {
+            0 => None,
+            unix_s => Some(self.find_second(&who, unix_s).await?),
+        };
         let compact_revision = self.compact_revision();
         let moments = self.timeline.lock().since(compact_revision);
         Ok(pb::TimelineResponse {
             header: Some(self.header()),
             compact_revision,
             moments,
+            archived: self.archived(&who),
+            found,
         })
     }
 
@@ -162,23 +208,28 @@ impl Node {
         Ok(span.clone())
     }
 
-    /// Runs `step` on a blocking thread and the newest view, if the user may read the span, to which the
-    /// step must keep.
-    async fn browse<T: Send + 'static>(
-        &self,
-        span: &Span,
-        who: &AuthInfo,
-        step: impl FnOnce(&View) -> Result<T, MvccError> + Send + 'static,
-    ) -> Result<T, ApiError> {
+    /// The newest view if the user may read the span, or one from the archive if its revision is compacted.
+    async fn view_of(&self, span: &Span, who: &AuthInfo) -> Result<Arc<View>, Status> {
         let range = RangeRequest {
             key: span.key.clone(),
             range_end: span.range_end.clone(),
             ..RangeRequest::default()
         };
         check_range(&range)?;
-        let view = self.readable(&range, who)?;
+        let newest = self.readable(&range, who)?;
+        Ok(self.past_view(who, span.revision).await?.unwrap_or(newest))
+    }
+
+    /// Runs `step` on a blocking thread and the view of a span, to which the step must keep.
+    async fn browse<T: Send + 'static>(
+        &self,
+        span: &Span,
+        who: &AuthInfo,
+        step: impl FnOnce(&View) -> Result<T, MvccError> + Send + 'static,
+    ) -> Result<T, Status> {
+        let view = self.view_of(span, who).await?;
         let result = self.browsing.run(move || step(&view)).await?;
-        result.map_err(|error| read_error(error.into()))
+        Ok(result.map_err(|error| read_error(error.into()))?)
     }
 
     /// Runs a query up to its next response.

@@ -7,6 +7,7 @@
 mod auth;
 mod auto_compaction;
 mod backend;
+mod backup;
 mod browse;
 mod downgrade;
 mod forward;
@@ -33,6 +34,7 @@ mod write;
 
 pub use auth::{AuthOptions, Authenticator};
 pub use auto_compaction::compact_when_due;
+pub use backup::{BackupSettings, NamedArchive, Restoring, open_standby};
 pub use node::Node;
 pub use options::Options;
 pub use peers::{

@@ -4,6 +4,7 @@
 //! to an actor and awaits the result.
 
 use crate::auth::Authenticator;
+use crate::backup::{Backup, Following};
 use crate::peers::Peers;
 use crate::reads::{ColdReads, KeptViews};
 use parking_lot::Mutex;
@@ -44,6 +45,9 @@ pub struct Parts {
     pub(crate) auth: Arc<Authenticator>,
     /// Set by [`Peers::start`]. Until then messages to peers are dropped, as if they were lost.
     pub(crate) peers: OnceLock<Arc<Peers>>,
+    /// Set if it writes an archive, and if it is a stand-by.
+    pub(crate) backup: OnceLock<Arc<Backup>>,
+    pub(crate) following: OnceLock<Following>,
 
     pub(crate) cold_reads: ColdReads,
     /// Permits of their own, so that searches never hold up the reads of other clients.
@@ -131,6 +135,9 @@ impl Node {
     /// Resolves when the member has published its attributes and serves requests. Also when it
     /// cannot write, because the disk is full or an entry cannot be applied: then it serves reads.
     pub async fn ready(&self) {
+        if self.is_standby() {
+            return self.replayed().await;
+        }
         self.until(|now| now.is_published() || now.log_is_waiting() || now.is_stuck())
             .await;
     }
@@ -175,6 +182,9 @@ impl Node {
     ) -> Result<(), ApiError> {
         if self.frontend.progress().reads_alone() {
             return Ok(());
+        }
+        if self.is_standby() {
+            return Err(ApiError::NotSupportedForLearner);
         }
         match self.ask(read).await {
             Ok(_) => Ok(()),

@@ -114,6 +114,17 @@ impl OverviewService for Node {
         }
     }
 
+    async fn promote(
+        &self,
+        _: &Call,
+        request: pb::PromoteRequest,
+    ) -> Result<pb::PromoteResponse, Status> {
+        Ok(pb::PromoteResponse {
+            unix_s: self.promote_standby(request.force).await?,
+            header: Some(self.header()),
+        })
+    }
+
     async fn caller(
         &self,
         call: &Call,
@@ -131,8 +142,10 @@ impl OverviewService for Node {
         let valid = call
             .token()
             .filter(|token| self.tokens.find(token.text()).is_some());
-        if let Some(token) = valid {
-            self.log_out(&String::from_utf8_lossy(token.text())).await?;
+        match valid.map(|token| String::from_utf8_lossy(token.text())) {
+            Some(token) if self.is_standby() => self.tokens.forget(&token),
+            Some(token) => self.log_out(&token).await?,
+            None => {}
         }
         Ok(pb::LogoutResponse {
             header: Some(self.header()),
@@ -201,5 +214,10 @@ fn report(cluster: &Cluster, seen: &Seen, round_trip: Duration) -> pb::MemberRep
         syncs: syncs.collect(),
         round_trip_us: round_trip.as_micros() as u64,
         uptime_s: seen.page.uptime_s().unwrap_or(0.0) as u64,
+        backup: seen.backup_age_s().map(|age_s| pb::Backup {
+            is_restorable: seen.is_restorable(),
+            age_s: age_s as u64,
+        }),
+        standby_lag_s: seen.standby_lag_s().unwrap_or(0.0) as u64,
     }
 }

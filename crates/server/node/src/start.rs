@@ -142,6 +142,8 @@ impl Locked<'_> {
             listings: Semaphore::new(LISTINGS_MAX),
             threads,
             peers: OnceLock::new(),
+            backup: OnceLock::new(),
+            following: OnceLock::new(),
             cold_reads: ColdReads::new(limits::COLD_READS_MAX),
             browsing: ColdReads::new(limits::BROWSE_STEPS_MAX),
             kept_views,

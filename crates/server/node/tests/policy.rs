@@ -84,6 +84,8 @@ async fn only_methods_that_need_no_leader_succeed_without_one() {
         match method.policy().leader {
             // It needs the peer port, which this node lacks.
             _ if method == Method::OverviewJoinToken => {}
+            // Only a stand-by takes it.
+            _ if method == Method::OverviewPromote => {}
             Leader::NotNeeded => assert_eq!(answer, Some(Ok(())), "{method:?}"),
             // Some empty requests are serializable.
             Leader::UnlessSerializable => {}

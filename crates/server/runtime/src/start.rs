@@ -41,6 +41,8 @@ pub struct Threads {
     pub metrics: Arc<Metrics>,
     /// The clock of the lessor.
     pub clock: Arc<SystemClock>,
+    /// The log writer. Its thread holds the lock during each batch, so others must only locate entries.
+    pub log_writer: Arc<Mutex<LogWriter>>,
     handles: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -55,6 +57,7 @@ impl Threads {
             mailboxes: Arc::new(Mailboxes::new()),
             metrics,
             clock: Arc::default(),
+            log_writer: Arc::new(Mutex::new(actors.log_writer)),
             handles: Mutex::default(),
         };
         let time = LeaseTime {
@@ -64,8 +67,9 @@ impl Threads {
         threads.spawn("consensus", move |to, metrics| {
             run_consensus(actors.consensus, to, metrics, actors.tick, &time);
         })?;
+        let log_writer = Arc::clone(&threads.log_writer);
         threads.spawn("log", move |to, _| {
-            run_log_writer(actors.log_writer, actors.log_disk, to);
+            run_log_writer(&log_writer, actors.log_disk, to);
         })?;
         threads.spawn("applier", move |to, metrics| {
             run_applier(actors.applier, to, metrics, actors.slow_apply);

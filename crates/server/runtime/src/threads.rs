@@ -9,6 +9,7 @@ use crate::mailboxes::{Mail, Mailboxes, unpack};
 use crate::metrics::Metrics;
 use crate::steps;
 use crate::waiter::TaskWaiter;
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenet_base::{Clock as _, MemberId, limits};
@@ -215,13 +216,13 @@ fn log_notice(notice: &Notice) {
     }
 }
 
-pub(crate) fn run_log_writer(mut actor: LogWriter, disk: RealDisk, mailboxes: &Mailboxes) {
+pub(crate) fn run_log_writer(actor: &Mutex<LogWriter>, disk: RealDisk, mailboxes: &Mailboxes) {
     let mut disk = disk.for_appends();
     let (mut mail, mut inputs) = (Vec::new(), Vec::new());
     loop {
         mailboxes.log.receive(&mut mail, None);
         let stop = unpack(&mut mail, &mut inputs);
-        let mut out = LogOutputs::default();
+        let (mut actor, mut out) = (actor.lock(), LogOutputs::default());
         actor.handle(&mut inputs, &mut disk, &mut out);
         // `submit` blocks, so the completions are there already.
         loop {

@@ -25,7 +25,7 @@ pub(crate) async fn ready(config: &ServerConfig, node: &Node) {
     node.ready().await;
     let began = Instant::now();
     let is_done = || node.views().load().cluster.auth.was_enabled();
-    while config.auth.is_initial && !is_done() {
+    while config.auth.is_initial && !is_done() && !node.is_standby() {
         let leads = node.progress().leader() == Some(node.identity().member);
         if !leads && began.elapsed() < LEADER_FIRST {
             sleep(POLL).await;

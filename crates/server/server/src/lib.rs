@@ -3,6 +3,7 @@
 //! It connects the other crates: a member from `tenet-node` runs the calls that the front of
 //! `tenet-api` admits, and `tenet-transport` serves them to clients.
 
+mod archives;
 mod audit;
 mod banner;
 pub mod config;

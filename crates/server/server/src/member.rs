@@ -1,6 +1,7 @@
 //! Starts the member: as a founder of a new cluster, as a new member of an existing one, or again
 //! from its data directory, which it may have to repair first.
 
+use crate::archives::Archives;
 use crate::config::{Bootstrap, ClusterState, ServerConfig};
 use crate::{discovery, log};
 use std::net::SocketAddr;
@@ -17,6 +18,7 @@ use tenet_member::Founder;
 use tenet_member::repair::Founding;
 use tenet_node::{
     Admission, Authenticator, Cleared, Desk, Node, Options, PeerTls, RepairSettings, Repairs,
+    open_standby,
 };
 use tenet_peer::Client;
 use tenet_state::bootstrap_member_id;
@@ -50,12 +52,26 @@ pub(crate) async fn start(
     let patience = Duration::from_secs(1) + config.election_timeout();
     let client = |timeout| Client::new(patience, timeout, Some(tls.client.clone()));
     let clients = (client(patience / 2), client(REPAIR_PATIENCE));
-    let mut opened = None;
-    match admission(config, &restarting, desk, clients)
-        .run()
+    let archives = Archives::open(config).map_err(failed)?;
+    let (mut opened, mut origin) = (None, None);
+    let followed = archives
+        .followed
+        .as_ref()
+        .map(|archive| (archive, alone(config)));
+    let cleared = match open_standby(&restarting, followed, desk)
         .await
         .map_err(failed)?
     {
+        Some((locked, followed)) => {
+            origin = Some(followed);
+            Cleared::Restart(Box::new(locked))
+        }
+        None => {
+            let admission = admission(config, &restarting, desk, clients, &archives);
+            admission.run().await.map_err(failed)?
+        }
+    };
+    match cleared {
         Cleared::Restart(locked) => opened = Some(*locked),
         Cleared::Join(joined) => (options.joins, remotes) = (Some(joined.identity), joined.members),
         Cleared::New if config.initial_cluster_state == ClusterState::Existing => {
@@ -86,11 +102,25 @@ pub(crate) async fn start(
         let checked = tenet_node::check_at_start(&node, &client, &desk.repairs).await;
         checked.map_err(failed)?;
     }
+    archives
+        .start(config, &node, origin, &desk.repairs)
+        .map_err(failed)?;
     Ok(Started {
         node,
         founders,
         remotes,
     })
+}
+
+/// The cluster that a stand-by becomes.
+fn alone(config: &ServerConfig) -> NewCluster {
+    let own = Founder {
+        name: config.name.clone(),
+        peer_urls: members::sorted_texts(&config.initial_advertise_peer_urls),
+    };
+    // Its ids must differ from those of a cluster with the same flags, such as the one that it follows.
+    let token = format!("{} stand-by", config.initial_cluster_token);
+    NewCluster::new(vec![own], &config.name, &token).expect("it is the only founder")
 }
 
 /// What the flags say about the cluster of a member. If they are invalid, that is reported once it is
@@ -100,6 +130,7 @@ fn admission<'a>(
     options: &'a Options,
     desk: &'a Desk,
     (quick, patient): (Client, Client),
+    archives: &Archives,
 ) -> Admission<'a> {
     let (advertised, joining) = (&config.initial_advertise_peer_urls, &config.joining);
     let (members, token) = match &config.discovery {
@@ -138,6 +169,7 @@ fn admission<'a>(
             .into_iter()
             .chain(own)
             .collect(),
+        restoring: archives.restoring(config, cluster.clone().filter(|_| may_found)),
         founding: cluster.filter(|_| may_found).map(|cluster| Founding {
             identity: cluster.identity(),
             ids: with_ids(&initial, token)

@@ -197,6 +197,7 @@ impl<'a> Running<'a> {
         self.peers.transfer_leadership(transfer).await;
         let closed = self.about("closed etcd server");
         self.serving.stop(Duration::from_millis(DRAIN_MS)).await;
+        self.node.finish_backup().await;
         let stopped = timeout(Duration::from_millis(STOP_MS), self.node.stop()).await;
         if stopped.is_err() {
             let text = "timed out waiting for the member to stop; exiting anyway";

@@ -712,6 +712,14 @@ impl SimMember {
         self.applier.state()
     }
 
+    pub(crate) fn log_writer(&self) -> &LogWriter {
+        &self.log_writer
+    }
+
+    pub(crate) fn export_now(&mut self) -> Option<tenet_state::ExportJob> {
+        self.applier.export_now()
+    }
+
     /// The frontend.
     pub fn frontend(&self) -> &Frontend {
         &self.frontend

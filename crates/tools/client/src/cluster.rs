@@ -7,7 +7,8 @@ use tenet_proto::etcdserverpb::{
 };
 
 use tenet_proto::tenetpb::{
-    JoinTokenRequest, JoinTokenResponse, ReplaceMemberRequest, ReplaceMemberResponse,
+    JoinTokenRequest, JoinTokenResponse, PromoteRequest, PromoteResponse, ReplaceMemberRequest,
+    ReplaceMemberResponse,
 };
 
 use crate::call::call;
@@ -68,6 +69,18 @@ impl Client {
             Read,
             OverviewClient::join_token,
             JoinTokenRequest {}
+        )
+    }
+
+    /// Makes a stand-by a cluster. Only Tenet has this call.
+    pub async fn promote_standby(&self, force: bool) -> Result<PromoteResponse, Error> {
+        let name = "/tenetpb.Overview/Promote";
+        call!(
+            self,
+            name,
+            Write,
+            OverviewClient::promote,
+            PromoteRequest { force }
         )
     }
 

@@ -1,18 +1,28 @@
-//! The keys in a snapshot or in the database of a stopped etcd, as of any revision that the file
-//! has.
+//! The keys in a snapshot, in the database of a stopped etcd, or in an archive at some second, as of any
+//! revision that they have.
 //!
 //! The file has the changes in the order of their revisions, so a reader sees all of them to know
 //! the state of one key. It is read once from start to end, and only what was asked for is kept.
 
+use std::fs::DirEntry;
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use bytes::Bytes;
+use tenet_archive::parse_target;
+use tenet_base::Revision;
 use tenet_bolt::{BoltError, Bucket, Content, Db, Entry, ReadAhead};
 use tenet_cli::print::quote;
+use tenet_cli::settings::Settings;
+use tenet_mvcc::View;
 use tenet_proto::mvccpb::KeyValue;
 use tenet_proto::prost::Message as _;
+use tenet_state::Authorized;
+use tenet_store::ReadMode;
 
+use crate::backup;
 use crate::snapshot_file::SnapshotFile;
 
 /// Changes that one thread hands to the other at once.
@@ -20,9 +30,15 @@ const BATCH_CHANGES: usize = 1024;
 /// The most batches that wait.
 const BATCHES_MAX: usize = 32;
 
-/// An open file.
+/// An open file, or a state from an archive.
 #[derive(Debug)]
-pub(crate) struct Contents {
+pub(crate) enum Contents {
+    File(Box<Database>),
+    Restored(Arc<View>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Database {
     db: Db<ReadAhead<SnapshotFile>>,
     path: String,
 }
@@ -54,26 +70,114 @@ impl Selection {
 }
 
 impl Contents {
+    /// Opens a file, or an archive as `URL` or `URL@TIME`.
+    ///
+    /// # Errors
+    /// With the file or the object, and what to do.
+    pub(crate) fn open(name: &str, settings: &Settings) -> Result<Contents, String> {
+        let (url, time) = match name.rsplit_once('@') {
+            // Credentials in a URL are no time, and must not be repeated.
+            Some((url, time)) if !Path::new(name).exists() && !time.contains('/') => (url, time),
+            _ => (name, "latest"),
+        };
+        let is_timeline =
+            |file: DirEntry| file.file_name().to_string_lossy().starts_with("timeline-");
+        let is_archive = std::fs::read_dir(url).is_ok_and(|files| files.flatten().any(is_timeline));
+        if !is_archive && !url.contains("://") {
+            return Contents::of_file(name);
+        }
+        let archive = backup::open(url, settings)?;
+        let view = backup::state_at(&archive, parse_target(time)?)?
+            .state
+            .views()
+            .load();
+        Ok(Contents::Restored(Arc::clone(
+            view.keys(Authorized::internal()),
+        )))
+    }
+
     /// # Errors
     /// With the file and what to do.
-    pub(crate) fn open(path: &str) -> Result<Contents, String> {
+    pub(crate) fn of_file(path: &str) -> Result<Contents, String> {
         if std::fs::metadata(path).is_ok_and(|found| found.is_dir()) {
             return Err(format!(
-                "{path} is a directory; name a snapshot, or member/snap/db of a stopped etcd"
+                "{path} is a directory; name a snapshot, an archive, or member/snap/db of a stopped etcd"
             ));
         }
         let file = ReadAhead::new(SnapshotFile::open(path)?);
         let db = Db::open(file).map_err(|error| damaged(path, &error))?;
         let path = path.to_owned();
-        Ok(Contents { db, path })
+        Ok(Contents::File(Box::new(Database { db, path })))
     }
 
     /// Calls `see` for each change of the selected keys, in the order of their revisions.
     pub(crate) fn changes(
         &self,
         selection: &Selection,
-        mut see: impl FnMut(Change),
+        see: impl FnMut(Change),
     ) -> Result<(), String> {
+        match self {
+            Contents::File(database) => database.changes(selection, see),
+            Contents::Restored(view) => changes_in(view, selection, see),
+        }
+    }
+
+    /// The selected keys at the revision in their order, each with what `keep` makes of it.
+    /// Another thread sorts them while the file is read.
+    pub(crate) fn at<T: Send>(
+        &self,
+        selection: &Selection,
+        mut keep: impl FnMut(&KeyValue) -> T,
+    ) -> Result<Vec<(Vec<u8>, T)>, String> {
+        thread::scope(|scope| {
+            let (sender, batches) = sync_channel(BATCHES_MAX);
+            let sorter = scope.spawn(|| newest(batches));
+            let mut batch = Vec::new();
+            // The other thread takes all that is sent.
+            self.changes(selection, |Change { deleted, kv, .. }| {
+                batch.push((kv.key.to_vec(), (!deleted).then(|| keep(&kv))));
+                if batch.len() == BATCH_CHANGES {
+                    let next = Vec::with_capacity(BATCH_CHANGES);
+                    let _ = sender.send(std::mem::replace(&mut batch, next));
+                }
+            })?;
+            let _ = sender.send(batch);
+            drop(sender);
+            Ok(sorter.join().expect("sorting does not panic"))
+        })
+    }
+}
+
+fn changes_in(
+    view: &View,
+    selection: &Selection,
+    mut see: impl FnMut(Change),
+) -> Result<(), String> {
+    let newest = view.resolve(selection.revision).map_err(|_| {
+        format!(
+            "revision {0} is not in that state of the archive; name it as URL@{0}",
+            selection.revision
+        )
+    })?;
+    for event in view.events(Revision::ZERO, ReadMode::Blocking) {
+        let event = event.map_err(|error| error.to_string())?;
+        if event.revision.get() > newest {
+            break;
+        }
+        // A raise of the revision has left a record without a key.
+        if selection.has(&event.key) && !event.key.is_empty() {
+            see(Change {
+                revision: event.revision.get(),
+                deleted: event.is_delete,
+                kv: KeyValue::decode(event.record).map_err(|error| error.to_string())?,
+            });
+        }
+    }
+    Ok(())
+}
+
+impl Database {
+    fn changes(&self, selection: &Selection, mut see: impl FnMut(Change)) -> Result<(), String> {
         let newest = match selection.revision {
             0 => i64::MAX,
             revision => revision,
@@ -123,31 +227,6 @@ impl Contents {
                 self.path
             )),
         }
-    }
-
-    /// The selected keys at the revision in their order, each with what `keep` makes of it.
-    /// Another thread sorts them while the file is read.
-    pub(crate) fn at<T: Send>(
-        &self,
-        selection: &Selection,
-        mut keep: impl FnMut(&KeyValue) -> T,
-    ) -> Result<Vec<(Vec<u8>, T)>, String> {
-        thread::scope(|scope| {
-            let (sender, batches) = sync_channel(BATCHES_MAX);
-            let sorter = scope.spawn(|| newest(batches));
-            let mut batch = Vec::new();
-            // The other thread takes all that is sent.
-            self.changes(selection, |Change { deleted, kv, .. }| {
-                batch.push((kv.key.to_vec(), (!deleted).then(|| keep(&kv))));
-                if batch.len() == BATCH_CHANGES {
-                    let next = Vec::with_capacity(BATCH_CHANGES);
-                    let _ = sender.send(std::mem::replace(&mut batch, next));
-                }
-            })?;
-            let _ = sender.send(batch);
-            drop(sender);
-            Ok(sorter.join().expect("sorting does not panic"))
-        })
     }
 
     fn compact_revision(&self) -> Result<i64, String> {

@@ -119,7 +119,7 @@ impl Invocation {
 
     /// Only the flags that a command inherits have variables.
     fn apply_environment(&mut self) -> Result<(), Failure> {
-        let groups = self.path.inherited();
+        let groups = self.path.of_environment();
         let mut inherited = Settings::new(&groups);
         for flag in flags_of(&groups) {
             let setting = self.settings.get(flag);
@@ -167,7 +167,7 @@ impl Invocation {
 
     /// Prints the flags with their variable names, for `--debug`.
     fn print_settings(&self) {
-        let groups = self.path.inherited();
+        let groups = self.path.of_environment();
         let mut flags: Vec<&Flag> = flags_of(&groups).collect();
         flags.sort_by_key(|flag| flag.name);
         let mut err = std::io::stderr().lock();

@@ -1,5 +1,5 @@
 //! The command line clients: etcdctl as `tenet ctl`, and etcdutl as `tenet util` ([`util`]). Both
-//! also run under their own names.
+//! also run under their own names. `tenet backup` ([`backup`]) shares their flags and forms.
 //!
 //! A drop-in for etcdctl 3.7: commands, flags, environment variables, formats, error texts and exit
 //! codes are the same, so that scripts keep working. Help and completion scripts are our own.
@@ -14,6 +14,7 @@
 //! - An invalid value in an environment variable leaves the flag's default, not zero.
 //! - A failure to write the output ends the program with exit code 6. etcdctl ignores it.
 
+mod backup;
 mod commands;
 mod completion;
 mod contents;
@@ -23,6 +24,7 @@ mod flags;
 mod help;
 mod invocation;
 mod prompt;
+mod put_back;
 mod snapshot_file;
 mod tree;
 mod util;
@@ -53,6 +55,11 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
 pub fn util_main(args: Vec<OsString>) -> ExitCode {
     let program = called_as("etcdutl", "tenet util");
     exit_code(run(&util::ROOT, program, &args))
+}
+
+/// Runs `tenet backup`, like [`main`].
+pub fn backup_main(args: Vec<OsString>) -> ExitCode {
+    exit_code(run(&backup::ROOT, "tenet backup", &args))
 }
 
 fn called_as(etcds: &'static str, ours: &'static str) -> &'static str {

@@ -154,6 +154,16 @@ impl Path {
             .collect()
     }
 
+    /// The flags that environment variables can set: those of the connection to a cluster.
+    pub(crate) fn of_environment(&self) -> Vec<Group> {
+        let (mut groups, flags) = (self.inherited(), self.command().shared);
+        // In `tenet backup`, only some commands have them.
+        if self.program().shared.is_empty() {
+            groups.push(Group { title: "", flags });
+        }
+        groups
+    }
+
     /// All flags of the command.
     pub(crate) fn flags(&self) -> Vec<Group> {
         let command = self.command();

@@ -68,6 +68,11 @@ fn finding(weight: Weight, what: String, remedy: impl Into<String>) -> Option<Fi
 /// All findings, the worst first.
 #[must_use]
 pub fn findings(cluster: &Cluster) -> Vec<Finding> {
+    if let [seen] = &cluster.seen[..]
+        && seen.standby_lag_s().is_some()
+    {
+        return Vec::from_iter(crate::backup::standby(seen));
+    }
     // Every cluster has a voter, so this list is from a member that has not applied its log.
     if cluster.voters().next().is_none() {
         return Vec::from_iter(finding(
@@ -85,6 +90,7 @@ pub fn findings(cluster: &Cluster) -> Vec<Finding> {
         let repairs = crate::repairs::repairs(seen);
         let is_explained = seen.page.is_out_of_service() && !repairs.is_empty();
         found.extend(repairs);
+        found.extend(crate::backup::backup(seen));
         match &seen.status {
             Err(_) if is_explained => {}
             Err(error) => found.extend(cluster.silent(seen, error)),
@@ -358,13 +364,17 @@ impl Cluster {
         let mut answered = self.seen.iter().filter(|seen| seen.status.is_ok());
         let is_old = |age_s: f64| age_s > SNAPSHOT_AGE_MAX_S;
         let none = answered.all(|seen| seen.page.snapshot_age_s().is_some_and(is_old));
-        if !none || self.answers().next().is_none() {
+        let has_archive = self.seen.iter().any(|seen| seen.backup_age_s().is_some());
+        if !none || has_archive || self.answers().next().is_none() {
             return None;
         }
         finding(
             Weight::Advice,
             "no snapshot was taken for a day or more".to_owned(),
-            format!("{} snapshot save backup.db", self.program),
+            format!(
+                "Start the members with --backup-url, or take one:\n{} snapshot save backup.db",
+                self.program
+            ),
         )
     }
 }
@@ -689,7 +699,7 @@ mod tests {
         let all = after(|cluster| cluster.seen = (1..=3).map(|id| seen(id, old)).collect());
         expect(
             &all,
-            &["no snapshot was taken for a day or more etcdctl snapshot save"],
+            &["no snapshot was taken for a day or more Start the members with --backup-url"],
         );
         expect(&with(old), &[]);
         let after_one = |age_s: u32| {

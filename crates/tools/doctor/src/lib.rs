@@ -3,10 +3,12 @@
 //!
 //! This crate asks nobody: `tenet ctl doctor` gathers the facts as a client, a member from its peers.
 
+mod backup;
 mod findings;
 mod page;
 mod repairs;
 
+pub use backup::period;
 pub use findings::{Finding, Weight, findings, findings_of_endpoints};
 pub use page::{Page, needed_lines};
 
@@ -56,6 +58,7 @@ impl Seen {
         match &self.status {
             Err(_) if self.page.is_out_of_service() => "out of service",
             Err(_) => "no answer",
+            Ok(_) if self.standby_lag_s().is_some() => "stand-by",
             Ok(_) if self.member.is_learner => "learner",
             Ok(status) if status.leader == self.member.id => "leader",
             Ok(_) => "follower",

@@ -7,17 +7,19 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds_bucket";
 
 /// How the names of all series begin that a finding depends on.
-const NEEDED: [&str; 12] = [
+const NEEDED: [&str; 14] = [
     SYNC,
     "etcd_disk_backend_snapshot_duration_seconds_count",
     "etcd_server_has_leader",
     "etcd_server_leader_changes_seen_total",
     "os_fd_",
     "process_start_time_seconds",
+    "tenet_backup_",
     "tenet_client_connections_",
     "tenet_out_of_service",
     "tenet_repair",
     "tenet_snapshot_age_seconds",
+    "tenet_standby_",
     "tenet_time_seconds",
     "tenet_tls_",
 ];

@@ -94,7 +94,10 @@ fn config(cluster: &Cluster, member: &Member) -> String {
     let Member { name, address, .. } = member;
     let data_dir = cluster.data_dir.as_ref();
     let data_dir = data_dir.map_or_else(|| "data".to_owned(), |dir| format!("{dir}/{name}"));
+    let backup = cluster.data_dir.as_ref();
+    let backup = backup.map_or_else(|| "backup".to_owned(), |dir| format!("{dir}/{name}+backup"));
     // A text of JSON is one of YAML.
+    let backup = serde_json::Value::from(backup);
     let data_dir = serde_json::Value::from(data_dir);
     let listened = address.listened();
     format!(
@@ -105,6 +108,9 @@ name: \"{name}\"
 # The paths below are relative to this file.
 config-relative-paths: true
 data-dir: {data_dir}
+# Every second of the last week can be restored from here. To survive the loss of all machines, give all
+# members the same s3://bucket/prefix instead, and a backup-key-file.
+backup-url: {backup}
 
 listen-client-urls: {}
 advertise-client-urls: {}

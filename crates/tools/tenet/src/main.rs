@@ -18,6 +18,7 @@ enum Program {
     Server,
     Ctl,
     Util,
+    Backup,
     Bench,
     Init,
     Recover,
@@ -53,6 +54,7 @@ fn run(program: Program, args: Vec<OsString>, called_as: &str) -> ExitCode {
         }
         Program::Ctl => tenet_ctl::main(args),
         Program::Util => tenet_ctl::util_main(args),
+        Program::Backup => tenet_ctl::backup_main(args),
         Program::Bench => tenet_bench::main(args),
         Program::Init => tenet_init::main(args),
         Program::Up => tenet_up::main(args),
@@ -83,6 +85,7 @@ fn pick(called_as: &str, first: Option<&str>) -> (Program, bool) {
     match first {
         Some("server") => (Program::Server, true),
         Some("ctl") => (Program::Ctl, true),
+        Some("backup") => (Program::Backup, true),
         Some("bench") => (Program::Bench, true),
         Some("version") => (Program::Version, true),
         Some("util") => (Program::Util, true),
@@ -121,6 +124,7 @@ mod tests {
             ("tenet", Some("--name"), (Program::Server, false)),
             ("tenet", Some("server"), (Program::Server, true)),
             ("tenet", Some("ctl"), (Program::Ctl, true)),
+            ("tenet", Some("backup"), (Program::Backup, true)),
             ("tenet", Some("bench"), (Program::Bench, true)),
             ("tenet", Some("version"), (Program::Version, true)),
             ("tenet", Some("lab"), (Program::Lab, true)),

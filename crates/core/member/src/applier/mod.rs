@@ -708,6 +708,11 @@ impl<W: Waiter> Applier<W> {
         out.inputs.push(Input::Installed(index));
     }
 
+    /// An export at once, for the simulator; `None` while the configuration of the state is not known.
+    pub fn export_now(&mut self) -> Option<tenet_state::ExportJob> {
+        (!self.unconfigured).then(|| self.state.export_job())
+    }
+
     /// The state machine, for tests and the simulator.
     pub fn state(&self) -> &State {
         &self.state

@@ -7,11 +7,12 @@
 //! - A member whose data is sound starts without any peer, so a whole cluster can restart.
 //! - A member takes the place of another only if it has that one's name and peer URLs, and if its
 //!   files or flags are of that cluster.
-//! - With `--join`, a cluster is founded only if all that were asked have no data.
+//! - With `--join`, a cluster is founded only if all that were asked have no data. The same holds for a
+//!   restore from an archive, which one of them does.
 
 use super::recovery::fence_of;
 use super::succession::placeholder;
-use super::{Data, Entrant, Promise, Stage, Standing};
+use super::{Data, Entrant, Promise, Reach, Stage, Standing};
 use crate::identity::Identity;
 use tenet_base::incidents::{Incident, planted};
 use tenet_base::{ClusterId, Index, MemberId};
@@ -43,6 +44,8 @@ pub struct Applicant {
     pub repairs: bool,
     /// Whether this process has met its cluster before, so that it must not found one.
     pub has_met: bool,
+    /// Present with `--backup-restore`: how far its archive goes.
+    pub reach: Option<Reach>,
 }
 
 /// What a process does next.
@@ -58,6 +61,8 @@ pub enum Plan {
     },
     /// It asks the leader at `source` for a place.
     Enter { source: String, entrant: Entrant },
+    /// It restores its archive, as the only voter of the cluster.
+    Restore,
     /// It replaces its store by the state of the first of these peers that sends it.
     Rebuild(Vec<String>),
     /// Its data is unusable for this `reason`. If `is_lasting`, it marks its directory, since the
@@ -119,10 +124,18 @@ impl Applicant {
         if let Some(plan) = self.distrust(&answers) {
             return plan;
         }
+        let restores = self.reach.is_some() || others.iter().any(|one| one.reach.is_some());
         match (&self.data, answers.best()) {
             (Data::Sound { .. }, _) => Plan::Start,
             (Data::Empty, None) if self.has_met => no_answer(silent),
-            (Data::Empty, None) if !self.joins => Plan::Start,
+            // A founder that lacks the flag must not draw the others into a cluster without data.
+            (Data::Empty, Some(best)) if self.reach.is_some() && !best.has_taken_part() => {
+                Plan::Wait(format!(
+                    "{} has begun a new cluster, and waits for a quorum",
+                    best.source
+                ))
+            }
+            (Data::Empty, None) if !self.joins && !restores => Plan::Start,
             (Data::Empty, None) => self.without_cluster(others, silent),
             _ if self.data != Data::Empty && !self.repairs => switched_off(),
             (_, None) if !foreign.is_empty() && answers.0.is_empty() && silent.is_empty() => {
@@ -220,21 +233,44 @@ impl Applicant {
         give_up(reason, true).filter(|_| promise < known && !planted(Incident::RollbackUnnoticed))
     }
 
-    /// For a process with `--join` and without data, while no member answers.
+    /// For a process with `--join` or `--backup-restore` and without data, while no member answers.
     fn without_cluster(&self, others: &[Standing], silent: &[String]) -> Plan {
         let busy = others.iter().filter(|one| one.stage != Stage::Empty);
+        if let Some(restorer) = busy.clone().find(|one| one.reach.is_some()) {
+            return Plan::Wait(format!("{} restores the archive", restorer.name));
+        }
         let unknown: Vec<_> = busy
             .map(|one| one.source.clone())
             .chain(silent.to_vec())
             .collect();
         match (&self.founding, unknown.is_empty()) {
-            (Some(_), true) => Plan::Start,
+            (Some(_), true) => self.found(others),
             (Some(_), false) => Plan::Wait(format!(
                 "no member answers, and a cluster is founded only when all founders say that they \
                  have no data; waiting for {}",
                 unknown.join(", ")
             )),
             (None, _) => no_answer(silent),
+        }
+    }
+
+    /// For a founder, when no founder has data. If any of them is to restore, the one with the best archive does.
+    fn found(&self, others: &[Standing]) -> Plan {
+        let unwilling = others.iter().filter(|one| one.reach.is_none());
+        let unwilling = Vec::from_iter(unwilling.map(|one| one.source.as_str()));
+        let best = others.iter().max_by_key(|one| (one.reach, &one.name));
+        let best = best.filter(|one| (one.reach, &one.name) > (self.reach, &self.name));
+        match (self.reach, best) {
+            (None, _) if unwilling.len() == others.len() => Plan::Start,
+            (None, _) => Plan::Wait(
+                "other founders have --backup-restore; give it to this one too".to_owned(),
+            ),
+            _ if !unwilling.is_empty() => Plan::Wait(format!(
+                "{} has not read the archive yet, or lacks --backup-restore",
+                unwilling.join(", ")
+            )),
+            (_, Some(best)) => Plan::Wait(format!("{} restores the archive", best.name)),
+            (Some(_), None) => Plan::Restore,
         }
     }
 

@@ -44,6 +44,7 @@ fn m3(data: Data) -> Applicant {
         joins: false,
         repairs: true,
         has_met: false,
+        reach: None,
     }
 }
 
@@ -234,4 +235,48 @@ fn with_join_a_cluster_is_founded_only_if_all_others_are_empty() {
     for stage in [Stage::Starting, Stage::Repairing] {
         assert_matches!(joining.plan(&[empty(), other(stage)], &[]), Plan::Wait(_));
     }
+}
+
+#[test]
+fn one_founder_restores_and_only_when_none_has_data() {
+    let restoring = Applicant {
+        reach: Some(Reach(1, 50, 60)),
+        ..m3(Data::Empty)
+    };
+    let empty = |number, reach| Standing {
+        source: urls(number).remove(0),
+        name: format!("m{number}"),
+        stage: Stage::Empty,
+        reach,
+        ..Standing::default()
+    };
+    let (same, further) = (Some(Reach(1, 50, 60)), Some(Reach(1, 50, 61)));
+    let waits = |others: &[Standing], silent: &[String], words: &str| {
+        let plan = restoring.plan(others, silent);
+        assert_matches!(plan, Plan::Wait(why) if why.contains(words));
+    };
+    assert_eq!(
+        restoring.plan(&[empty(1, same), empty(2, same)], &[]),
+        Plan::Restore
+    );
+    waits(&[empty(1, further), empty(2, same)], &[], "m1 restores");
+    waits(
+        &[empty(1, same), empty(2, None)],
+        &[],
+        "lacks --backup-restore",
+    );
+    waits(&[empty(1, same)], &urls(2), "waiting for http://m2");
+    let begun = Standing {
+        stage: Stage::Starting,
+        ..empty(1, same)
+    };
+    waits(&[begun, empty(2, same)], &[], "m1 restores");
+    let newcomer = running_but(1, |one| one.log.term = Term(1));
+    waits(&[newcomer, empty(2, same)], &[], "has begun a new cluster");
+    assert_matches!(
+        m3(Data::Empty).plan(&[empty(1, same), empty(2, None)], &[]),
+        Plan::Wait(_)
+    );
+    // The flag may stay: beside a running cluster, an empty member rejoins.
+    assert_eq!(restoring.plan(&peers(|_| {}), &[]), replacing(Some(3)));
 }

@@ -60,7 +60,8 @@ pub fn mark(part: Part, reason: &str) -> Vec<DiskOp> {
 }
 
 /// Writes a small file, which appears whole or not at all.
-pub(super) fn write(path: &FilePath, data: Vec<u8>) -> Vec<DiskOp> {
+#[must_use]
+pub fn write(path: &FilePath, data: Vec<u8>) -> Vec<DiskOp> {
     let temporary = path.parent().join(&format!("{}.tmp", path.name()));
     let file = || temporary.clone();
     vec![
@@ -83,7 +84,9 @@ pub(super) fn write(path: &FilePath, data: Vec<u8>) -> Vec<DiskOp> {
     ]
 }
 
-pub(super) fn remove(path: &FilePath) -> Vec<DiskOp> {
+/// Removes a file durably.
+#[must_use]
+pub fn remove(path: &FilePath) -> Vec<DiskOp> {
     vec![DiskOp::Remove { path: path.clone() }, sync_parent(path)]
 }
 

@@ -44,4 +44,4 @@ pub use applicant::{Applicant, Founding, Plan};
 pub use diagnosis::{Data, diagnose};
 pub use promises::Promise;
 pub(crate) use promises::Promises;
-pub use protocol::{Entrant, LogStanding, Reply, Request, Stage, Standing};
+pub use protocol::{Entrant, LogStanding, Reach, Reply, Request, Stage, Standing};

@@ -100,6 +100,10 @@ pub struct LogStanding {
     pub promises: BTreeMap<MemberId, Promise>,
 }
 
+/// The timeline, the revision and the index that a process can restore; zeros if it can restore nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Reach(pub u64, pub i64, pub u64);
+
 /// What a process says about itself and its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -133,6 +137,8 @@ pub struct Standing {
     pub is_current: bool,
     /// The ids of removed members.
     pub removed: Vec<MemberId>,
+    /// Present if it has no data, has `--backup-restore`, and has read its archive.
+    pub reach: Option<Reach>,
 }
 
 impl Standing {

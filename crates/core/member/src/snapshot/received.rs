@@ -157,6 +157,12 @@ impl Receiver {
         Receiver { config, identity }
     }
 
+    /// The settings of the states that it builds.
+    #[must_use]
+    pub fn config(&self) -> &tenet_state::Config {
+        &self.config
+    }
+
     /// Builds the state of a snapshot file that was received with the metadata `snapshot`. Its
     /// values are kept in `scratch` until they are in the store.
     ///
@@ -194,13 +200,18 @@ pub struct StreamImport {
 }
 
 impl StreamImport {
-    pub(crate) fn over(import: Import) -> Self {
+    /// Passes the entries to `import`.
+    #[must_use]
+    pub fn over(import: Import) -> Self {
         let entries = EntryReader::new();
         StreamImport { entries, import }
     }
 
     /// The import of a stream that is complete.
-    pub(crate) fn into_import(self) -> Result<Import, TakeInError> {
+    ///
+    /// # Errors
+    /// If it is not.
+    pub fn into_import(self) -> Result<Import, TakeInError> {
         self.entries.finish()?;
         Ok(self.import)
     }

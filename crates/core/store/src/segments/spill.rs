@@ -18,12 +18,12 @@ const DRAFT_BYTES: u64 = FILE_BYTES / if cfg!(test) { 16 } else { 1 };
 
 impl Store {
     /// Moves whole segments out of memory until the next flush makes them durable. For a store that
-    /// is filled at once; no view of it may exist yet.
+    /// was never flushed. What a view shares stays in memory until that view is gone.
     ///
     /// # Errors
     /// If a segment cannot be written; it stays in memory then.
     pub fn spill(&mut self, scratch: &mut dyn Scratch) -> Result<(), DiskError> {
-        if let Some(drafts) = scratch.drafts()
+        if let Some(drafts) = scratch.drafts().filter(|_| self.releases == 0)
             && (self.bytes - self.drafted_bytes < DRAFT_BYTES || self.draft(drafts).is_ok())
         {
             return Ok(());

@@ -82,6 +82,9 @@ impl Node {
 
     /// Registers a new simple token of `user` on all members.
     async fn issue_token(&self, user: &str) -> Result<pb::AuthenticateResponse, ApiError> {
+        if self.is_standby() {
+            return Ok(self.issue_own_token(user));
+        }
         let entry = entry!(authenticate: InternalAuthenticateRequest {
             name: user.to_owned(),
             simple_token: random_letters(),
@@ -91,6 +94,14 @@ impl Node {
             Response::Authenticate(response) => Ok(response),
             _ => Err(ApiError::UnknownMethod),
         }
+    }
+
+    /// A stand-by cannot write its log, so it registers a token by itself, with an index that no log reaches.
+    fn issue_own_token(&self, user: &str) -> pb::AuthenticateResponse {
+        let token = format!("{}.{}", random_letters(), self.frontend.next_id() | 1 << 63);
+        self.tokens.assign(&token, user);
+        let header = Some(self.header());
+        pb::AuthenticateResponse { header, token }
     }
 
     /// A token with which the leader takes a forwarded call for one of its user. The caller's own
@@ -172,7 +183,9 @@ impl AuthService for Node {
         call: &Call,
         request: pb::AuthenticateRequest,
     ) -> Result<pb::AuthenticateResponse, Status> {
-        self.read_barrier().await?;
+        if !self.is_standby() {
+            self.read_barrier().await?;
+        }
         loop {
             let checked = self.check_password(call, &request).await;
             let revision = checked.inspect_err(|error| {

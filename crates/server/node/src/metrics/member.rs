@@ -20,6 +20,7 @@ pub(crate) fn collect(node: &Node, page: &mut Page) {
     if let Some(peers) = node.peers.get() {
         peers.collect_repairs(page);
     }
+    crate::backup::collect(node, page);
     page.gauge(
         "etcd_server_has_leader",
         "Whether a leader is known.",

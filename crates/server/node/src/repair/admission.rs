@@ -3,12 +3,14 @@
 
 use super::survey::{Survey, survey, urls_of};
 use super::{Desk, Repairs};
+use crate::backup::Restoring;
 use crate::options::Options;
 use crate::peers::{Joined, already_bootstrapped, parse, pass_on};
 use crate::snapshot::SNAPSHOT_STEPS_WAITING_MAX;
 use crate::start::{Locked, member_options, open};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tenet_backup::{ARCHIVE_LEADER, Point};
 use tenet_base::Index;
 use tenet_base::sizes::PEER_DIAL_INTERVAL_MS;
 use tenet_datadir::{DataDir, RebuildError, StartError};
@@ -19,7 +21,7 @@ use tenet_member::repair::journal::Step;
 use tenet_member::repair::recovery::Recovery;
 use tenet_member::repair::succession::is_placeholder;
 use tenet_member::repair::{
-    Applicant, Data, Entrant, Founding, Plan, Reply, Request, Stage, diagnose,
+    Applicant, Data, Entrant, Founding, Plan, Reach, Reply, Request, Stage, Standing, diagnose,
 };
 use tenet_peer::Client;
 use tenet_runtime::TaskWaiter;
@@ -60,6 +62,8 @@ pub struct Admission<'a> {
     /// Whether it may have peers that its flags do not name, so that it listens for them before it
     /// founds a cluster.
     pub listens_first: bool,
+    /// Present with `--backup-restore`.
+    pub restoring: Option<Restoring>,
 }
 
 /// How a process starts its member.
@@ -86,6 +90,8 @@ struct Found<'a> {
     replaces: bool,
     /// See [`Applicant::has_met`].
     has_met: bool,
+    /// What `--backup-restore` would restore, once the archive was read.
+    point: Option<Result<Point, String>>,
 }
 
 impl Found<'_> {
@@ -119,9 +125,12 @@ impl<'a> Admission<'a> {
         let (began, mut waits_since) = (Instant::now(), None);
         loop {
             let heard = self.ask(&found).await;
-            let plan = self.plan(&mut found, &heard)?;
+            let plan = match self.read_archive(&mut found, &heard).await {
+                Ok(()) => self.plan(&mut found, &heard)?,
+                Err(why) => Plan::Wait(why),
+            };
             let is_final = match plan {
-                Plan::Start => found.data == Data::Empty && self.listens_first,
+                Plan::Start | Plan::Restore => found.data == Data::Empty && self.listens_first,
                 ref other => matches!(other, Plan::NoRepair(_)),
             };
             if is_final && heard.standings.is_empty() && began.elapsed() < CALLS_HEARD {
@@ -198,6 +207,7 @@ impl<'a> Admission<'a> {
             directory: None,
             replaces: false,
             has_met: false,
+            point: None,
         };
         // A start that fails leaves no directory behind.
         if let Ok(false) = tenet_datadir::is_initialized(data_dir, wal_dir.as_deref()) {
@@ -231,8 +241,12 @@ impl<'a> Admission<'a> {
             let withdrawn = self.repairs().run(Recovery::withdraw());
             return withdrawn.map(|()| false).map_err(|error| error.to_string());
         }
-        let text =
-            "recovering the cluster from the data of this member, as \"tenet recover\" has ordered";
+        let text = match recovery.lost.iter().any(|lost| lost.id == ARCHIVE_LEADER) {
+            true => "promoting this stand-by",
+            false => {
+                "recovering the cluster from the data of this member, as \"tenet recover\" has ordered"
+            }
+        };
         self.desk.set_out_of_service(text);
         tracing::warn!("{text}");
         found.locked = None;
@@ -273,6 +287,40 @@ impl<'a> Admission<'a> {
         heard
     }
 
+    /// Finds what `--backup-restore` would restore, unless there is a cluster to join.
+    ///
+    /// # Errors
+    /// If the archive does not answer.
+    async fn read_archive(&self, found: &mut Found<'_>, heard: &Survey) -> Result<(), String> {
+        let is_due = found.data == Data::Empty
+            && found.point.is_none()
+            && !heard.standings.iter().any(Standing::runs);
+        let Some(restoring) = self.restoring.as_ref().filter(|_| is_due) else {
+            return Ok(());
+        };
+        let point = match restoring.locate().await {
+            Err(error @ tenet_backup::Error::Bucket(_)) => return Err(restoring.failure(&error)),
+            point => point.map_err(|error| restoring.failure(&error)),
+        };
+        if let (Err(error), false) = (&point, self.seeds.is_empty()) {
+            tracing::error!(error, "this member has nothing to restore; another may");
+        }
+        let reach = |point: &Point| Reach(point.timeline, point.revision, point.index.unwrap_or(0));
+        *self.desk.reach.lock() = Some(point.as_ref().map(reach).unwrap_or_default());
+        found.point = Some(point);
+        Ok(())
+    }
+
+    async fn restore(&self, found: &mut Found<'a>) -> Result<Then<'a>, String> {
+        let (Some(restoring), Some(point)) = (&self.restoring, found.point.take()) else {
+            return Ok(Then::Ask);
+        };
+        self.desk.set_stage(Stage::Starting, None);
+        self.desk.set_out_of_service("restoring the archive");
+        restoring.run(self.options, point?).await?;
+        Ok(Then::Examine)
+    }
+
     fn plan(&self, found: &mut Found<'a>, heard: &Survey) -> Result<Plan, String> {
         let mut applicant = Applicant {
             name: self.options.name.clone(),
@@ -282,6 +330,7 @@ impl<'a> Admission<'a> {
             joins: self.joins,
             repairs: self.options.repairs,
             has_met: found.has_met,
+            reach: (self.restoring.as_ref()).map(|_| self.desk.reach.lock().unwrap_or_default()),
         };
         found.has_met |= applicant.meets(&heard.standings);
         let silent: Vec<String> = heard.silent.iter().map(|(url, _)| url.clone()).collect();
@@ -315,6 +364,7 @@ impl<'a> Admission<'a> {
             })),
             Plan::Join { identity, members } => self.join(found, identity, members),
             Plan::Enter { source, entrant } => self.enter(found, source, entrant).await,
+            Plan::Restore => self.restore(found).await,
             Plan::Rebuild(sources) => self.rebuild(found, &sources).await,
             Plan::Wait(why) if found.fault.is_empty() => Ok(Then::Wait(why)),
             Plan::Wait(why) => Ok(Then::Wait(format!(

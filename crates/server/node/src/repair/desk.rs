@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tenet_api::metrics::Page;
 use tenet_base::limits::PEER_REMOTES_MAX;
 use tenet_member::Identity;
-use tenet_member::repair::{Reply, Request, Stage, Standing};
+use tenet_member::repair::{Reach, Reply, Request, Stage, Standing};
 use tenet_peer::{Database, PeerServer, PeerUrl, Phase, ResponseFuture, StandIn, StandInServer};
 use tenet_proto::peer::Form;
 use tenet_proto::raftpb::Message;
@@ -25,6 +25,8 @@ pub struct Desk {
     pub repairs: Arc<Repairs>,
     phase: watch::Sender<Phase>,
     stage: Mutex<(Stage, Option<Identity>)>,
+    /// See [`Standing::reach`].
+    pub(super) reach: Mutex<Option<Reach>>,
     /// The URLs of members that have called. A member without its store knows its peers from these, if
     /// its flags name others.
     callers: Mutex<BTreeSet<String>>,
@@ -39,6 +41,7 @@ impl Desk {
             repairs,
             phase: watch::Sender::default(),
             stage: Mutex::default(),
+            reach: Mutex::default(),
             callers: Mutex::default(),
             awaited: Mutex::default(),
         })
@@ -62,7 +65,7 @@ impl Desk {
         let _ = self.phase.subscribe().wait_for(is_out).await;
     }
 
-    pub(super) fn set_out_of_service(&self, why: &str) {
+    pub(crate) fn set_out_of_service(&self, why: &str) {
         self.phase.send_replace(Phase::OutOfService(why.to_owned()));
     }
 
@@ -89,6 +92,7 @@ impl StandIn for Desk {
             Request::Standing => Reply::Standing(self.repairs.sign(Standing {
                 stage,
                 identity,
+                reach: *self.reach.lock(),
                 ..Standing::default()
             })),
             _ => Reply::Wait(format!("{} is not running", self.repairs.settings.name)),

@@ -139,6 +139,7 @@ impl Peers {
             joins: false,
             repairs: true,
             has_met: true,
+            reach: None,
         };
         if standing.removed.contains(&self.node.identity().member)
             && let Plan::GiveUpData { reason, is_lasting } = applicant.plan(&[standing], &[])

@@ -129,7 +129,7 @@ impl Repairs {
         self.said.lock().remove(&step).is_some()
     }
 
-    pub(super) fn run(&self, ops: Vec<DiskOp>) -> Result<(), DiskError> {
+    pub(crate) fn run(&self, ops: Vec<DiskOp>) -> Result<(), DiskError> {
         RealDisk::new(self.settings.roots.clone(), Arc::default(), true).run(ops)
     }
 
@@ -164,6 +164,11 @@ impl Repairs {
                 tracing::error!(%error, "failed to mark the data directory");
             }
         }
+        self.restart_now();
+    }
+
+    /// Restarts the process.
+    pub(crate) fn restart_now(&self) {
         self.restart.send_replace(true);
     }
 

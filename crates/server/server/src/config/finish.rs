@@ -152,6 +152,8 @@ impl Start<'_> {
             },
             initial_cluster_token: settings.text(&clustering::INITIAL_CLUSTER_TOKEN).to_owned(),
             joining: cluster::Joining::new(settings),
+            // It was checked before.
+            backup: super::BackupFlags::new(settings).unwrap_or_default(),
             discovery: DiscoveryService::new(settings),
             discovery_srv: SrvDomain::new(settings),
             peer_domain: None,

@@ -62,7 +62,13 @@ fn resolve_paths(settings: &mut Settings, file: &str) {
     let dir = std::path::Path::new(file).with_file_name("");
     let all = flags::GROUPS.iter().flat_map(|group| group.flags);
     for flag in all.filter(|flag| flag.is_path && matches!(flag.kind, Kind::Text)) {
-        if !settings.text(flag).is_empty() {
+        // The place of an archive may be a URL, which is left for its parser.
+        let is_url = settings
+            .text(flag)
+            .split('/')
+            .next()
+            .is_some_and(|first| first.contains(':'));
+        if !settings.text(flag).is_empty() && !(is_url && flag.name.ends_with("-url")) {
             let path = dir.join(settings.text(flag)).display().to_string();
             settings.put(flag, Value::Text(path), Source::File);
         }

@@ -20,7 +20,7 @@ pub fn usage() -> String {
      etcd -h | --help\n    Print this help, and all flags on standard output.\n\n  \
      etcd --config-file <file>\n    Read the configuration from a YAML or JSON file. All other flags and \
      environment variables are ignored.\n\n  \
-     tenet init | recover | ctl | util | up | bench | lab | gateway | grpc-proxy\n    \
+     tenet init | recover | backup | ctl | util | up | bench | lab | gateway | grpc-proxy\n    \
      Run another program of this binary. Each has its own --help.\n\n"
         .to_owned()
 }

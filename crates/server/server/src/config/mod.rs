@@ -19,6 +19,7 @@ use tenet_member::Retention;
 use tenet_node::HashChecks;
 use tenet_transport::AccessRules;
 
+mod backup;
 mod cluster;
 mod describe;
 mod discovery;
@@ -39,6 +40,7 @@ mod validate;
 #[cfg(test)]
 mod tests;
 
+pub use backup::BackupFlags;
 pub use cluster::{Bootstrap, Joining};
 pub use discovery::{DiscoveryService, SrvDomain};
 pub use host::default_host;
@@ -93,6 +95,8 @@ pub struct ServerConfig {
     pub initial_cluster_token: String,
     /// How it joins a running cluster, and heals in it.
     pub joining: Joining,
+    /// The archive that it writes, restores or follows.
+    pub backup: BackupFlags,
     /// Where the initial members register themselves, if they are not given.
     pub discovery: Option<DiscoveryService>,
     /// The domain whose SRV records list the initial members, if they are not given.

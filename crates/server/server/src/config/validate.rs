@@ -160,6 +160,7 @@ fn check_rules(settings: &Settings, warnings: &mut Vec<Entry>) -> Result<(), Str
     if let Some(audit) = audit(settings)? {
         audit.open()?;
     }
+    super::BackupFlags::new(settings)?;
     check_advertised(settings)?;
     check_bootstrap(settings)?;
     check_timing(settings)?;

@@ -134,6 +134,7 @@ impl Cluster {
             joins: false,
             repairs: options.repairs,
             has_met: false,
+            reach: None,
             name: options.name,
         }
     }

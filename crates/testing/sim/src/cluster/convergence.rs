@@ -85,6 +85,7 @@ impl Cluster {
             self.operate();
             self.heal();
             self.oversee();
+            self.back_up();
             if !self.violations.is_empty() || done(self) {
                 return;
             }

@@ -8,10 +8,12 @@
 //!
 //! Checked during the run: there is one leader per term, and no member exits. Checked at the end:
 //! the recorded history is linearizable, no lease expired early, and no watch missed an event
-//! ([`tenet_check::history`]).
+//! ([`tenet_check::history`]); a restore from an archive equals what the members have served.
 
 mod admission;
 mod aimed;
+mod archive;
+mod bucket;
 mod clients;
 mod convergence;
 mod damage;
@@ -26,6 +28,7 @@ mod settings;
 use crate::disk::{self, Config, SimDisk, Survival};
 use crate::member::{ClientResults, SimMember};
 use crate::sent_state::SentState;
+use archive::Archives;
 use clients::{Clients, OPERATOR};
 use network::{Envelope, Network};
 use oversight::Oversight;
@@ -40,6 +43,8 @@ use tenet_member::repair::succession::Steward;
 use tenet_proto::raftpb::Message;
 use tenet_state::{Version, bootstrap_member_id, cluster_id};
 
+pub use archive::{Archived, Archiving};
+pub use bucket::Conduct;
 pub use damage::Harm;
 pub use healing::{Healed, Script};
 pub use recovery::lose_quorum;
@@ -79,6 +84,8 @@ pub struct Run {
     pub healed: Healed,
     /// Comparisons of the states of the members.
     pub compared: u64,
+    /// What was restored from the archives.
+    pub archived: Archived,
     /// Number of each fault.
     pub faults: BTreeMap<Fault, u64>,
 }
@@ -151,6 +158,7 @@ pub struct Cluster {
     promised: BTreeMap<MemberId, Promise>,
     clients: Clients,
     oversight: Oversight,
+    archives: Option<Archives>,
     leaders: BTreeMap<Term, usize>,
     installed: u64,
     refused: u64,
@@ -225,6 +233,8 @@ impl Cluster {
             promised: BTreeMap::new(),
             clients: Clients::default(),
             oversight: Oversight::new(settings.seed, settings.members),
+            archives: (settings.archiving.clone())
+                .map(|one| Archives::new(one, settings.seed, settings.members)),
             leaders: BTreeMap::new(),
             installed: 0,
             refused: 0,
@@ -263,6 +273,10 @@ impl Cluster {
         if self.violations.is_empty() {
             self.converge();
         }
+        let archived = match self.violations.is_empty() {
+            true => self.check_archives(),
+            false => Archived::default(),
+        };
         (0..self.nodes.len()).for_each(|at| self.count_repairs(at));
         let history = History {
             lines: std::mem::take(&mut self.clients.lines),
@@ -298,6 +312,7 @@ impl Cluster {
             replaced: self.replaced,
             healed: self.healed,
             compared: self.oversight.compared,
+            archived,
             faults: self.faults,
         }
     }
@@ -309,6 +324,7 @@ impl Cluster {
         self.operate();
         self.heal();
         self.oversee();
+        self.back_up();
         self.tick_all();
         if self.breaks_at <= self.now {
             self.breaks_at = self.later(10_000 / self.settings.faults);
@@ -395,6 +411,9 @@ impl Cluster {
             return false;
         };
         let worked = member.step(&mut node.disk, &mut self.rng);
+        if let Some(archives) = &mut self.archives {
+            archives.observe(member.state(), self.now);
+        }
         let ended = member.ended().map(str::to_owned);
         self.look_at(at);
         if let Some(why) = ended {

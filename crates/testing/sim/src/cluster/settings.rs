@@ -1,6 +1,7 @@
 //! The settings of a simulated cluster, derived from its seed.
 
 use super::TICK_MS;
+use super::archive::Archiving;
 use super::healing::Script;
 use super::network::MessageFaults;
 use std::sync::Arc;
@@ -97,6 +98,8 @@ pub struct Settings {
     pub trusts_newcomers: bool,
     /// Members repair themselves. Otherwise an operator replaces those that lose their disks.
     pub repairs: bool,
+    /// Members write archives.
+    pub archiving: Option<Archiving>,
     /// The only fault, instead of random ones.
     pub(super) script: Option<Script>,
     /// A planted corruption: the hashes of the member at this position are wrong.
@@ -147,6 +150,7 @@ impl Settings {
             aims_faults: SplitMix64::new(seed ^ 0xa13d).below(3) == 0,
             trusts_newcomers: false,
             repairs: SplitMix64::new(seed ^ 0x4ea1).below(5) > 0,
+            archiving: Archiving::from_seed(seed),
             script: None,
             corrupt: None,
             decides_version,
@@ -168,6 +172,7 @@ impl Settings {
             disks_fail: false,
             aims_faults: false,
             repairs: true,
+            archiving: None,
             script: Some(script),
             compacts: false,
             is_throttled: false,
@@ -175,6 +180,17 @@ impl Settings {
             weights: [0; Fault::EVENTS.len()],
             ..Settings::from_seed(seed)
         }
+    }
+
+    /// Leaves out the faults that take entries from a member's log.
+    #[must_use]
+    pub fn with_sound_disks(mut self) -> Self {
+        for ((fault, _), weight) in Fault::EVENTS.iter().zip(&mut self.weights) {
+            if matches!(fault, Fault::Wiped | Fault::Rot | Fault::RolledBack) {
+                *weight = 0;
+            }
+        }
+        self
     }
 
     /// The etcd version of the member that founds the cluster at position `at`.

@@ -97,7 +97,13 @@ fn a_corrupt_member_is_found() {
 #[test]
 fn two_faults_that_rarely_meet_are_healed() {
     for seed in [20_270_109_000_537, 20_270_109_000_595] {
-        assert_eq!(play(seed).violations, [""; 0], "seed {seed}");
+        let mut settings = Settings::from_seed(seed);
+        settings.archiving = None;
+        assert_eq!(
+            Cluster::new(settings).run().violations,
+            [""; 0],
+            "seed {seed}"
+        );
     }
 }
 

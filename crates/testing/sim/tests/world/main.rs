@@ -2,6 +2,7 @@
 
 #![allow(clippy::print_stdout)]
 
+mod archive;
 mod auto_compaction;
 mod cluster;
 mod deposed;

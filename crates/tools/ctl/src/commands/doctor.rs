@@ -10,7 +10,7 @@ use serde_json::json;
 use tenet_cli::print::size::bytes_si;
 use tenet_cli::print::table;
 use tenet_client::{Client, Config};
-use tenet_doctor::{Cluster, Finding, Page, Seen, Weight, findings, findings_of_endpoints};
+use tenet_doctor::{Cluster, Finding, Page, Seen, Weight, findings, findings_of_endpoints, period};
 use tenet_proto::etcdserverpb::{Member, StatusResponse};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -124,7 +124,10 @@ fn look(
         asked.join_all().await
     });
     seen.sort_by_key(Seen::name);
-    let leads = |seen: &Seen| seen.status.as_ref().is_ok_and(|status| status.leader != 0);
+    let leads = |seen: &Seen| {
+        seen.status.as_ref().is_ok_and(|status| status.leader != 0)
+            && seen.standby_lag_s().is_none()
+    };
     // A member that is down may have used up the time.
     let client = client.with_deadline(invocation.deadline());
     // Alarms are in the log, so only a leader can confirm them.
@@ -197,10 +200,18 @@ fn print(cluster: &Cluster, findings: &[Finding]) -> Result<(), Failure> {
                 shown(sync.map_or("too few writes".into(), |p99_s| {
                     format!("{:.0} ms", p99_s * 1e3)
                 })),
+                match (seen.backup_age_s(), seen.standby_lag_s()) {
+                    (_, Some(lag_s)) => format!("{} behind", period(lag_s)),
+                    (Some(age_s), _) if seen.is_restorable() => format!("{} old", period(age_s)),
+                    (Some(_), _) => "none yet".to_owned(),
+                    (None, None) => shown("off".to_owned()),
+                },
             ]
         })
         .collect();
-    let headings = ["MEMBER", "ROLE", "VERSION", "USED", "BEHIND", "SYNC P99"];
+    let headings = [
+        "MEMBER", "ROLE", "VERSION", "USED", "BEHIND", "SYNC P99", "BACKUP",
+    ];
     match rows.is_empty() {
         true => print_line("The cluster does not list its members.")?,
         false => print_line(table::render(&headings, &rows).trim_end())?,
@@ -230,6 +241,7 @@ fn print_json(cluster: &Cluster, findings: &[Finding]) -> Result<(), Failure> {
             "id": format!("{:x}", seen.member.id),
             "role": seen.role(),
             "version": status.map(|status| &status.version),
+            "backupAgeSeconds": seen.backup_age_s().filter(|_| seen.is_restorable()),
             "error": seen.status.as_ref().err(),
         })
     });

@@ -81,6 +81,6 @@ pub(crate) static ROOT: Command = Command {
 };
 
 /// Prints a line on standard output.
-fn print_line(text: &str) -> Result<(), Failure> {
+pub(crate) fn print_line(text: &str) -> Result<(), Failure> {
     writeln!(std::io::stdout(), "{text}").map_err(Failure::of_output)
 }

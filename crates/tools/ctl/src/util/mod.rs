@@ -12,13 +12,13 @@
 mod contents;
 mod database;
 mod defrag;
-mod flags;
+pub(crate) mod flags;
 mod format;
 mod hashkv;
 mod import;
 mod inspect;
 mod migrate;
-mod restore;
+pub(crate) mod restore;
 mod status;
 
 use std::io::Write as _;

@@ -98,7 +98,7 @@ fn make(path: &str, settings: &Settings, bump: Option<Bump>) -> Result<(), Strin
 }
 
 /// The new cluster, with the same checks as at the start of a member.
-fn cluster(settings: &Settings) -> Result<NewCluster, String> {
+pub(crate) fn cluster(settings: &Settings) -> Result<NewCluster, String> {
     let name = settings.text(&NAME);
     let advertised = parse_urls(settings.text(&INITIAL_ADVERTISE_PEER_URLS))?;
     let members = members::parse(settings.text(&INITIAL_CLUSTER))?;
@@ -113,7 +113,7 @@ fn cluster(settings: &Settings) -> Result<NewCluster, String> {
     NewCluster::new(founders.collect(), name, token).map_err(|error| error.to_string())
 }
 
-fn target(settings: &Settings) -> RestoreTarget {
+pub(crate) fn target(settings: &Settings) -> RestoreTarget {
     let data_dir = match settings.text(&DATA_DIR) {
         "" => PathBuf::from(format!("{}.etcd", settings.text(&NAME))),
         given => PathBuf::from(given),

@@ -10,6 +10,7 @@
 use tenet_cli::flag::{Flag, Group, Kind};
 
 pub mod auth;
+pub mod backup;
 pub mod clustering;
 pub mod features;
 pub mod former;
@@ -45,6 +46,10 @@ pub static GROUPS: &[Group] = &[
     Group {
         title: "Clustering",
         flags: clustering::FLAGS,
+    },
+    Group {
+        title: "Backup",
+        flags: backup::FLAGS,
     },
     Group {
         title: "Security",

@@ -12,6 +12,7 @@ use tenet_cli::print::json;
 use tenet_proto::mvccpb::KeyValue;
 
 use super::{Format, PREFIX, failed, format_of, shown};
+use crate::backup::KEY_FILE;
 use crate::contents::{Contents, Selection, key_text, owned};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -27,8 +28,9 @@ flag!(
 
 pub(in super::super) static COMMAND: Command = Command {
     long: "A line for each key that is only in the new file (+), only in the old one (-), or has\n\
-           another value or lease (~). With -w json or yaml, both key-values are printed.",
-    flags: &[&PREFIX, &VALUES],
+           another value or lease (~). With -w json or yaml, both key-values are printed.\n\
+           In place of a file, name an archive and a time: s3://bucket/prefix@14:30.",
+    flags: &[&PREFIX, &VALUES, &KEY_FILE],
     run: Run::Now(diff),
     ..Command::below(
         "diff",
@@ -55,6 +57,8 @@ fn diff(invocation: &mut Invocation) -> std::result::Result<(), Failure> {
         is_prefix: true,
         revision: 0,
     };
+    let open = |name| Contents::open(name, &invocation.settings).map_err(failed);
+    let (old, new) = (&open(old)?, &open(new)?);
     let hasher = RandomState::default();
     let print = |kv: &KeyValue| (kv.lease, hasher.hash_one(&kv.value[..]));
     let (keys, same) = different([old, new], &selection, print).map_err(failed)?;
@@ -105,11 +109,11 @@ fn diff(invocation: &mut Invocation) -> std::result::Result<(), Failure> {
 /// Reads both files at once, and returns what `keep` makes of each key for which that differs,
 /// with the number of the others.
 fn different<T: Send + PartialEq>(
-    [old, new]: [&String; 2],
+    [old, new]: [&Contents; 2],
     selection: &Selection,
     keep: impl Fn(&KeyValue) -> T + Sync,
 ) -> std::result::Result<(Keys<T>, usize), String> {
-    let read = |path: &str| Contents::open(path)?.at(selection, &keep);
+    let read = |contents: &Contents| contents.at(selection, &keep);
     let (old, new) = thread::scope(|scope| {
         let old = scope.spawn(|| read(old));
         let new = read(new);

@@ -5,6 +5,7 @@ use std::io::{BufWriter, Write as _};
 use tenet_cli::flag;
 
 use super::{Format, REV, failed, format_of, shown};
+use crate::backup::KEY_FILE;
 use crate::contents::{Change, Contents, Selection, key_text, owned};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -34,8 +35,9 @@ flag!(
 
 pub(in super::super) static COMMAND: Command = Command {
     long: "Objects of Kubernetes are printed as YAML. With -w yaml, that is all that is printed, so\n\
-           kubectl can read it; with -w json, each key is a line.",
-    flags: &[&PREFIX, &REV, &HISTORY, &RAW],
+           kubectl can read it; with -w json, each key is a line.\n\
+           In place of a file, name an archive and a time: s3://bucket/prefix@14:30.",
+    flags: &[&PREFIX, &REV, &HISTORY, &RAW, &KEY_FILE],
     run: Run::Now(get),
     ..Command::below(
         "get",
@@ -56,7 +58,7 @@ fn get(invocation: &mut Invocation) -> Result<(), Failure> {
         is_prefix: settings.bool(&PREFIX),
         revision: settings.int(&REV),
     };
-    let contents = Contents::open(&String::from_utf8_lossy(path)).map_err(failed)?;
+    let contents = Contents::open(&String::from_utf8_lossy(path), settings).map_err(failed)?;
     if settings.bool(&HISTORY) {
         return history(&contents, &selection, format);
     }

@@ -7,6 +7,7 @@ use tenet_cli::flag;
 use tenet_cli::print::size::bytes_si;
 
 use super::{Format, PREFIX, REV, failed, format_of};
+use crate::backup::KEY_FILE;
 use crate::contents::{Contents, Selection, key_text};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
@@ -22,8 +23,9 @@ flag!(
 
 pub(in super::super) static COMMAND: Command = Command {
     long: "Keys are grouped by what is before the next slash. Of each group it prints the number of\n\
-           keys, their size, the newest revision, and the name.",
-    flags: &[&PREFIX, &REV, &KEYS],
+           keys, their size, the newest revision, and the name.\n\
+           In place of a file, name an archive and a time: s3://bucket/prefix@14:30.",
+    flags: &[&PREFIX, &REV, &KEYS, &KEY_FILE],
     run: Run::Now(list),
     ..Command::below("list", "<filename>", "Prints the keys of a snapshot")
 };
@@ -59,7 +61,7 @@ fn list(invocation: &mut Invocation) -> Result<(), Failure> {
         is_prefix: true,
         revision: settings.int(&REV),
     };
-    let contents = Contents::open(path).map_err(failed)?;
+    let contents = Contents::open(path, settings).map_err(failed)?;
     let keys = contents.at(&selection, |kv| Numbers {
         keys: 1,
         bytes: (kv.key.len() + kv.value.len()) as u64,
