@@ -252,11 +252,10 @@ impl Chain {
         for stretch in self.stretches() {
             let from = match found.last() {
                 None if stretch.end.index < base.index => continue,
-                None if stretch.begins_at(base.index) => Mark {
-                    second: stretch.from,
+                None => Mark {
+                    second: stretch.from.max(base.second),
                     ..*base
                 },
-                None => *base,
                 Some((before, _)) => Mark {
                     second: stretch.from,
                     ..before.to
@@ -292,14 +291,9 @@ impl Stretch {
         }
     }
 
-    fn begins_at(&self, index: u64) -> bool {
-        self.runs
-            .first()
-            .is_some_and(|run| run.start.after >= index)
-    }
-
+    /// Whether a run adds nothing. One that ends with an older entry is from a member that was behind.
     pub(crate) fn covers(&self, Run { name, .. }: &Run) -> bool {
-        name.end.index <= self.end.index && name.end.second <= self.end.second
+        (name.end.index, name.end.second) <= (self.end.index, self.end.second)
     }
 
     pub(crate) fn is_continued_by(&self, Run { name, start }: &Run) -> bool {

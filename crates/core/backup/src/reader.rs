@@ -212,13 +212,23 @@ impl<'a> Reader<'a> {
 
     /// The last mark of a stretch up to a second.
     fn mark_in(&self, chain: &Chain, stretch: &Stretch, second: i64) -> Result<Mark, Error> {
-        let run = stretch.runs.iter().rfind(|run| run.start.second <= second);
-        let run = run.map(|run| self.archive.read(&run.name)).transpose()?;
-        let marks = run.iter().flat_map(|run| &run.header.marks);
-        let marks = marks.filter(|mark| mark.second <= second);
+        let mut begun = stretch
+            .runs
+            .iter()
+            .rev()
+            .filter(|run| run.start.second <= second);
+        // The runs of two writers may overlap.
+        let (last, others) = (
+            begun.next(),
+            begun.filter(|run| run.name.end.second > second),
+        );
         // The first base may be a little newer than the mark of its second.
-        let mark = marks.chain([&chain.bases[0].mark]).max();
-        Ok(*mark.expect("there is a base"))
+        let mut marks = vec![chain.bases[0].mark];
+        for run in last.into_iter().chain(others) {
+            let run = self.archive.read(&run.name)?.header.marks.into_iter();
+            marks.extend(run.filter(|mark| mark.second <= second));
+        }
+        Ok(marks.into_iter().max().expect("there is a base"))
     }
 
     /// Why a second is in no span.

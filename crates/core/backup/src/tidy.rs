@@ -94,9 +94,9 @@ impl Policy {
     ) -> Option<(Base, Vec<Name>)> {
         let oldest = self.oldest_needed(usable)?;
         let bases = usable.iter().flat_map(|chain| &chain.bases);
-        let base = bases
-            .rev()
-            .find(|base| base.mark.index <= oldest.start.after)?;
+        let base = bases.rev().find(|base| {
+            base.mark.index <= oldest.start.after && base.mark.second <= oldest.start.second
+        })?;
         let (timeline, index) = (oldest.name.timeline, base.mark.index);
         let is_recent = |name: &&Name| name.end.second > now_s - self.retention_s;
         // Another cluster may still write an earlier timeline: the one that this one was copied from.
