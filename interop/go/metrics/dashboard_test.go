@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,11 +33,13 @@ func TestTheDashboardShowsMetricsThatExist(t *testing.T) {
 	if err := json.Unmarshal(text, &shown); err != nil {
 		t.Fatal(err)
 	}
-	c := server.ClusterFor(t, 3)
+	archive := t.TempDir()
+	c := server.ClusterFor(t, 3, "--backup-url", archive)
 	stop := load(t, c.Members)
 	time.Sleep(6 * time.Second)
 	stop()
-	there := read(t, c.Members[0])
+	there := read(t, standbyOf(t, c.Members[0], archive))
+	maps.Copy(there, read(t, c.Members[0]))
 
 	type rule struct {
 		Record string `json:"record"`
