@@ -34,7 +34,7 @@ tls:
 
 # The names of these secrets may be templates.
 auth:
-  # Secret and key with the password of root. Once authentication is enabled, backups and changes of
+  # Secret and key with the password of root. Once authentication is enabled, changes of
   # `members` need the password. The chart does not enable authentication.
   passwordSecret: ""
   passwordKey: password
@@ -42,12 +42,25 @@ auth:
   tokenSecret: ""
   tokenKey: key.pem
 
+# The continuous backup. See "Back up and restore" in docs/build/kubernetes.md.
 backup:
-  # When snapshots are taken, as for cron. An empty text switches them off.
-  schedule: "0 3 * * *"
-  # How many are kept.
-  keep: 14
-  # Size of their volume.
+  enabled: true
+  # A bucket, such as s3://bucket/prefix?region=eu-central-1. Without one, each member has an archive
+  # on a volume.
+  url: ""
+  # Secret with the variables for that bucket, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+  # Secret with a key file under the name `key`. With it, the archive is encrypted.
+  keySecret: ""
+  # The period of which every second stays restorable.
+  retention: 7d
+  # If no member has data, start from the archive at this point: latest, a time or a revision.
+  restore: ""
+  # Whether each member has a second volume for its archive; otherwise that is beside its data. It
+  # cannot change after the installation. With null, a new release has one unless it has a bucket or no
+  # backup, and an upgrade keeps what it finds. `helm template` finds nothing, so it needs true or false.
+  ownVolume: null
+  # Size of that volume. Its class is storage.class.
   size: 10Gi
 
 # Let the operator of Prometheus collect the metrics.

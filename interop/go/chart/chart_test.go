@@ -23,7 +23,7 @@ const (
 func TestMembersFollowTheirNumberAndKeepTheUsersFlags(t *testing.T) {
 	r := newRelease(t, "scaling").withTLS()
 	r.step("install")
-	r.install(3, chart, "--wait", "--set", "backup.keep=1,settings."+quotaFlag)
+	r.install(3, chart, "--wait", "--set", "settings."+quotaFlag)
 	r.refuses("at least 1", "--reuse-values", "--set", "members=0")
 	r.scale(5)
 	r.hasQuota(quota)
@@ -35,22 +35,23 @@ func TestMembersFollowTheirNumberAndKeepTheUsersFlags(t *testing.T) {
 	// The new pods find the volumes of removed members.
 	r.scale(3)
 	r.hasQuota(quota)
-	r.backsUp()
+	r.backsUp("backup")
 
 	r.step("uninstall, with a member down, and install on the same volumes")
 	release := nodes.hold(r.namespace, r.pod(0))
 	r.expect(0)
-	r.helm("uninstall")
-	r.kubectl("wait", "--for=delete", "--timeout", patience.String(), "pod", r.pod(0), r.pod(1), r.pod(2))
+	r.uninstall()
 	release()
 	r.helm("install", chart, "--wait")
 	r.settles(3)
+
+	r.restores("backup", func(pod string) { r.kubectl("delete", "pvc", "data-"+pod) })
 }
 
 func TestLostVolumesAndUpdatesNeverTakeASecondMemberDown(t *testing.T) {
 	r := newRelease(t, "faults").withTLS()
 	r.step("install")
-	r.install(3, chart, "--wait=legacy", "--set", "settings."+quotaFlag)
+	r.install(3, chart, "--wait=legacy", "--set", "settings."+quotaFlag, "--set", r.withBackupKey())
 
 	r.step("delete the leader's volume")
 	r.moveLeaderTo(0)
@@ -78,6 +79,7 @@ func TestLostVolumesAndUpdatesNeverTakeASecondMemberDown(t *testing.T) {
 	release()
 	r.settles(3)
 	r.hasQuota(quota)
+	r.backsUp("backup")
 
 	r.step("scale down while a leaving member is down")
 	defer nodes.hold(r.namespace, r.pod(1))()
@@ -93,7 +95,7 @@ func TestReleaseOfTheEarlierChartIsUpgraded(t *testing.T) {
 	// This also shows that the other tests would notice.
 	r.step("its update takes a second member down")
 	release := nodes.hold(r.namespace, r.pod(0))
-	r.helm("upgrade", earlier, "--set", "flags={--"+quotaFlag+",--initial-cluster-state=existing}")
+	r.helm("upgrade", earlier, "--set", "backup.keep=3,flags={--"+quotaFlag+",--initial-cluster-state=existing}")
 	r.must(retry(func() error {
 		if !slices.Contains(r.takeOutages(), "db-2 went down while db-0 was down") {
 			return errors.New("no second member went down")
@@ -101,7 +103,7 @@ func TestReleaseOfTheEarlierChartIsUpgraded(t *testing.T) {
 		return nil
 	}))
 	r.expect(0)
-	r.refuses("needs all members", "--reuse-values")
+	r.refuses("needs all members", "--reset-values")
 	release()
 	r.must(retry(func() error { return r.isAtRest(3) }))
 	r.takeOutages()
@@ -109,8 +111,15 @@ func TestReleaseOfTheEarlierChartIsUpgraded(t *testing.T) {
 
 	r.step("upgrade")
 	r.refuses("set members=3", "--reuse-values", "--set", "members=1")
-	r.helm("upgrade", chart, "--reuse-values", "--wait")
+	const withoutSchedule = "--reset-then-reuse-values --set backup.schedule=null,backup.keep=null"
+	r.refuses(withoutSchedule, "--reuse-values")
+	r.refuses("backup.ownVolume=false", "--reset-values", "--set", "backup.ownVolume=true")
+	r.helm("upgrade", append(strings.Fields(withoutSchedule), chart, "--wait")...)
 	r.settles(3)
+	if deleted := r.kubectl("get", "pvc", "db-backups", "--output=jsonpath={.metadata.deletionTimestamp}"); deleted != "" {
+		t.Fatal("the claim with the nightly snapshots is being deleted")
+	}
+	r.backsUp("data")
 	r.scale(4)
 
 	r.step("a removed member returns with its next pod")
@@ -140,18 +149,25 @@ func TestReleaseOfBitnamisChartIsTakenOver(t *testing.T) {
 
 	r.step("take over")
 	r.refuses("use the values of from-bitnami.yaml", "--reset-values")
-	r.helm("upgrade", chart, "--reset-values", "--wait", "--values", chart+"/from-bitnami.yaml", "--set", "backup.keep=1")
+	r.helm("upgrade", chart, "--reset-values", "--wait", "--values", chart+"/from-bitnami.yaml")
 	r.settles(3)
 	for _, name := range r.pods() {
 		r.logSays(name, "took over the data directory of etcd")
 	}
-	r.backsUp()
+	r.backsUp("data")
 
 	r.step("delete a volume")
 	r.deleteVolume(1)
 	r.settles(3)
 	r.scale(1)
 	r.scale(3)
+
+	// With users and without TLS, a new member needs a token, which nobody gives before the restore.
+	r.restores("data", func(pod string) {
+		volume, err := claimFolder(r.namespace, "data-"+pod)
+		r.must(err)
+		r.must(os.RemoveAll(filepath.Join(volume, "data")))
+	}, "--values", chart+"/from-bitnami.yaml", "--set", "backup.ownVolume=false")
 }
 
 // deleteVolume deletes a member's claim and its pod, which holds the claim back.
@@ -241,22 +257,4 @@ func (r *release) enableAuthentication(password string) {
 			return err
 		})
 	}))
-}
-
-// backsUp runs the nightly job, which must save a snapshot and delete the older one.
-func (r *release) backsUp() {
-	r.t.Helper()
-	r.step("back up")
-	backups, err := claimFolder(r.namespace, r.name+"-backups")
-	r.must(err)
-	old := filepath.Join(backups, "2001-01-01T0000.db")
-	r.must(os.WriteFile(old, nil, 0o600))
-	r.kubectl("create", "job", "now", "--from=cronjob/"+r.name+"-backup")
-	r.kubectl("wait", "--for=condition=Complete", "--timeout", patience.String(), "job/now")
-	files, _ := filepath.Glob(filepath.Join(backups, "*"))
-	if len(files) != 1 || files[0] == old {
-		r.t.Fatalf("the backups are %v", files)
-	}
-	_, err = run("", os.Getenv("SERVER"), "util", "snapshot", "status", files[0])
-	r.must(err)
 }

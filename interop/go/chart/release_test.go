@@ -32,6 +32,8 @@ type release struct {
 	password atomic.Pointer[string]
 	writer   *writer
 	began    time.Time
+	// backupKey is the key file of an encrypted archive.
+	backupKey string
 
 	mutex sync.Mutex
 	// size is the number of members that must be up. Higher ones are coming or going.
@@ -111,6 +113,13 @@ func (r *release) install(count int, arguments ...string) {
 	r.helm("install", arguments...)
 	r.writer = startWriter(r)
 	r.settles(count)
+}
+
+// uninstall returns when all pods are gone.
+func (r *release) uninstall() {
+	r.t.Helper()
+	r.helm("uninstall")
+	r.kubectl("wait", "--for=delete", "--timeout", patience.String(), "pod", r.pod(0), r.pod(1), r.pod(2))
 }
 
 // scale changes the number of members as the manual says. The members that stay must not restart.

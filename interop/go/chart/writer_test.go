@@ -79,6 +79,13 @@ func (w *writer) goesOn() (acknowledged map[string]int64) {
 	return acknowledged
 }
 
+// forgetAllBut accepts the loss of all other writes so far.
+func (w *writer) forgetAllBut(kept map[string]int64) {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	w.acknowledged = maps.Clone(kept)
+}
+
 // verify ends the test if a member lacks one of these writes. It returns an error if it cannot read.
 func (w *writer) verify(ctx context.Context, client *clientv3.Client, acknowledged map[string]int64) error {
 	response, err := client.Get(ctx, writerPrefix, clientv3.WithPrefix())

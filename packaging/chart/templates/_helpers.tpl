@@ -1,6 +1,6 @@
 {{- /*
 `helm upgrade --reuse-values` hides the defaults of values that the release's earlier chart lacked.
-So auth, bitnami, settings and terminationGracePeriodSeconds may be missing.
+So auth, bitnami, settings, terminationGracePeriodSeconds and most of backup may be missing.
 */}}
 
 {{- /* The name of the StatefulSet, and the start of all other names. */}}
@@ -53,6 +53,38 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if $n }},{{ end }}
 {{- include "url" (list $context (printf "%s-%d" (include "name" $context) $n) (last $)) }}
 {{- end }}
+{{- end }}
+
+{{- /* Not empty if each member has a volume for its archive. A StatefulSet cannot change its claims. */}}
+{{- define "has-backup-volume" }}
+{{- $backup := .Values.backup }}
+{{- $has := and (ne (toString $backup.enabled) "false") (not $backup.url) }}
+{{- $isChosen := kindIs "bool" $backup.ownVolume }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "name" .) }}
+{{- $has = false }}
+{{- range .spec.volumeClaimTemplates }}
+{{- $has = or $has (eq .metadata.name "backup") }}
+{{- end }}
+{{- if and $isChosen (ne $has $backup.ownVolume) }}
+{{- fail (printf "a StatefulSet cannot change its volumes: set backup.ownVolume=%t" $has) }}
+{{- end }}
+{{- end }}
+{{- if ternary $backup.ownVolume $has $isChosen }}true{{ end }}
+{{- end }}
+
+{{- /* Where the archive is; empty without a backup. `set-aside` moves only /var/lib/tenet/data. */}}
+{{- define "backup-url" }}
+{{- if eq (toString .Values.backup.enabled) "false" }}
+{{- else if .Values.backup.url }}{{ .Values.backup.url }}
+{{- else if include "has-backup-volume" . }}/var/backups/tenet/archive
+{{- else }}/var/lib/tenet/archive
+{{- end }}
+{{- end }}
+
+{{- /* A flag from a list of its name and value. Helm reads numbers as floats, and only toJson prints large ones without an exponent. */}}
+{{- define "flag" }}
+{{- $value := last . }}
+{{- printf "--%s=%s" (first .) (ternary (toString $value) (toJson $value) (kindIs "string" $value)) | quote }}
 {{- end }}
 
 {{- /* The variables with which `tenet ctl` acts as root. */}}

@@ -27,3 +27,17 @@
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- $backup := .Values.backup }}
+{{- if not (and (kindIs "invalid" $backup.schedule) (kindIs "invalid" $backup.keep)) }}
+{{- fail "a continuous backup replaces backup.schedule and backup.keep. Remove them from your values, or upgrade once with --reset-then-reuse-values --set backup.schedule=null,backup.keep=null in place of --reuse-values. backup.retention says how far it goes back, and backup.enabled=false switches it off. The snapshots that exist stay" }}
+{{- end }}
+{{- if and $backup.url (not (regexMatch "^(s3|gs|az)://[^@]+$" $backup.url)) }}
+{{- fail "backup.url must be s3://bucket/prefix, gs://bucket/prefix or az://container/prefix, with the credentials in backup.credentialsSecret" }}
+{{- end }}
+{{- if and $backup.credentialsSecret (not $backup.url) }}
+{{- fail "backup.credentialsSecret needs backup.url" }}
+{{- end }}
+{{- if and $backup.restore (not (include "backup-url" .)) }}
+{{- fail "backup.restore needs backup.enabled" }}
+{{- end }}

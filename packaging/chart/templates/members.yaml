@@ -2,6 +2,10 @@
 {{- $scheme := include "scheme" . }}
 {{- $auth := .Values.auth | default dict }}
 {{- $needsToken := and $auth.passwordSecret (not .Values.tls.secret) }}
+{{- $backup := .Values.backup }}
+{{- $backupURL := include "backup-url" . }}
+{{- $hasBackupVolume := include "has-backup-volume" . }}
+{{- $backupKey := and $backupURL $backup.keySecret }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -95,13 +99,21 @@ spec:
             {{- if $auth.tokenSecret }}
             - --auth-token=jwt,priv-key=/token/{{ $auth.tokenKey | default "key.pem" }},sign-method=RS256,ttl=10m
             {{- end }}
+            {{- if $backupURL }}
+            - {{ include "flag" (list "backup-url" $backupURL) }}
+            {{- with $backup.retention }}
+            - {{ include "flag" (list "backup-retention" .) }}
+            {{- end }}
+            {{- with $backup.restore }}
+            - {{ include "flag" (list "backup-restore" .) }}
+            {{- end }}
+            {{- end }}
             {{- range .Values.flags }}
             - {{ . | quote }}
             {{- end }}
             {{- range $flag, $value := .Values.settings }}
-            {{- /* Helm reads numbers as floats, and only toJson prints large ones without an exponent. */}}
             {{- if not (kindIs "invalid" $value) }}
-            - {{ printf "--%s=%s" $flag (ternary (toString $value) (toJson $value) (kindIs "string" $value)) | quote }}
+            - {{ include "flag" (list $flag $value) }}
             {{- end }}
             {{- end }}
           env:
@@ -111,6 +123,13 @@ spec:
               valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: initial-cluster}}
             - name: PEER_URLS
               valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: peer-urls}}
+            # For `kubectl exec … tenet backup`, which finds the key and needs a place to write.
+            - name: TMPDIR
+              value: /var/lib/tenet
+            {{- if $backupKey }}
+            - name: ETCD_BACKUP_KEY_FILE
+              value: /backup-key/key
+            {{- end }}
             {{- if $needsToken }}
             - name: ROOT_PASSWORD
               valueFrom:
@@ -119,6 +138,10 @@ spec:
                   key: {{ $auth.passwordKey | default "password" }}
                   optional: true
             {{- end }}
+          {{- if and $backupURL $backup.credentialsSecret }}
+          envFrom:
+            - secretRef: {name: {{ tpl $backup.credentialsSecret . | quote }}}
+          {{- end }}
           ports:
             - name: client
               containerPort: 2379
@@ -169,6 +192,14 @@ spec:
             - name: token
               mountPath: /token
             {{- end }}
+            {{- if $hasBackupVolume }}
+            - name: backup
+              mountPath: /var/backups/tenet
+            {{- end }}
+            {{- if $backupKey }}
+            - name: backup-key
+              mountPath: /backup-key
+            {{- end }}
       volumes:
         - name: members
           configMap:
@@ -176,6 +207,12 @@ spec:
         {{- include "tls-volume" . | indent 8 }}
         {{- with $auth.tokenSecret }}
         - name: token
+          secret:
+            secretName: {{ tpl . $ }}
+            defaultMode: 0440
+        {{- end }}
+        {{- with $backupKey }}
+        - name: backup-key
           secret:
             secretName: {{ tpl . $ }}
             defaultMode: 0440
@@ -191,6 +228,18 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storage.size }}
+    {{- if $hasBackupVolume }}
+    - metadata:
+        name: backup
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.class }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ $backup.size }}
+    {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
