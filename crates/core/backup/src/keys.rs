@@ -91,7 +91,8 @@ impl Keys {
     }
 
     /// Makes an object with the first key, whose id it writes into the name.
-    pub(crate) fn seal(&self, name: &mut Name, content: &[u8], level: i32) -> Bytes {
+    #[must_use]
+    pub fn seal(&self, name: &mut Name, content: &[u8], level: i32) -> Bytes {
         let (id, secret) = &self.0[0];
         name.key = *id;
         let (head, name) = ([&MAGIC[..], &[FORMAT]].concat(), name.to_string());
@@ -115,7 +116,10 @@ impl Keys {
     }
 
     /// The content of an object.
-    pub(crate) fn open(&self, name: &Name, object: Bytes) -> Result<Bytes, Flaw> {
+    ///
+    /// # Errors
+    /// If it is damaged, or no key fits.
+    pub fn open(&self, name: &Name, object: Bytes) -> Result<Bytes, Flaw> {
         match object.strip_prefix(MAGIC).and_then(<[u8]>::first) {
             Some(&FORMAT) => {}
             Some(&format) if format > FORMAT => return Err(Flaw::Newer(format)),

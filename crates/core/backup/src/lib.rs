@@ -47,7 +47,6 @@ pub use follower::{ARCHIVE_LEADER, Followed, Follower, Origin};
 pub use keys::{KeyId, Keys};
 pub use log::{Log, Source};
 pub use name::{Mark, Name, timeline_of};
-pub use object::Object;
 pub use reader::{Point, Reader, Target};
 pub use refound::Founded;
 pub use replay::{InMemory, Replay, Workplace};

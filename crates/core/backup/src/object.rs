@@ -86,7 +86,7 @@ pub(crate) struct Header {
 
 /// A run, or a part of a base.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Object {
+pub(crate) struct Object {
     pub(crate) header: Header,
     pub(crate) entries: Vec<Entry>,
     pub(crate) piece: Bytes,
@@ -108,10 +108,7 @@ impl Object {
     }
 
     /// Reads the content of an object, which must be what its name says.
-    ///
-    /// # Errors
-    /// If it is not.
-    pub fn decode(name: &Name, mut content: Bytes) -> Result<Object, Flaw> {
+    pub(crate) fn decode(name: &Name, mut content: Bytes) -> Result<Object, Flaw> {
         let invalid = |what: &str| Flaw::Invalid(what.to_owned());
         let header = Header::decode_length_delimited(&mut content);
         let mut object = Object {

@@ -2,7 +2,7 @@
 
 use crate::archive::Effort;
 use crate::base::Upload;
-use crate::object::{Header, Link};
+use crate::object::{Header, Link, Object};
 use crate::*;
 use bytes::Bytes;
 use proptest::prelude::*;

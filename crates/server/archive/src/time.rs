@@ -49,7 +49,9 @@ fn time_at(text: &str, now: &ZonedDateTime) -> Result<Timestamp, String> {
             .map(|time| time.timestamp())
             .map_err(invalid);
         return if span.is_positive() {
-            Err(format!("is in the future; write \"{text} ago\""))
+            Err(format!(
+                "is in the future; write \"{text} ago\", with the quotes"
+            ))
         } else {
             earlier
         };

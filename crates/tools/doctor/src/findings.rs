@@ -132,7 +132,7 @@ pub fn findings_of_endpoints(pages: &[(String, Result<Page, String>)]) -> Vec<Fi
 }
 
 const NO_QUORUM: &str = "Start the members that do not answer. If their data is lost, run \
-                         \"tenet recover\" with the others, or restore a snapshot.";
+                         \"tenet recover\" with the others, or restore the backup.";
 
 impl Cluster {
     fn has_leader(&self) -> bool {

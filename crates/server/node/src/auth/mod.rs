@@ -156,7 +156,7 @@ impl Node {
             Rights::Open | Rights::Keys | Rights::Own => Ok(()),
         };
         match check() {
-            Err(ApiError::PermissionDenied | ApiError::UserNotFound) => {
+            Err(ApiError::PermissionDenied | ApiError::UserNotFound) if !self.is_standby() => {
                 self.read_barrier().await?;
                 Ok(check()?)
             }

@@ -53,7 +53,8 @@ impl NamedArchive {
             return Ok(());
         };
         if !keys.ids().eq(self.archive.keys().ids()) {
-            tracing::info!(?keys, "reloaded the keys of the archive");
+            let ids = Vec::from_iter(keys.ids().map(|id| id.to_string()));
+            tracing::info!(keys = ids.join(","), "reloaded the keys of the archive");
             self.archive.set_keys(keys);
         }
         Ok(())

@@ -84,10 +84,15 @@ pub(crate) fn open(url: &str, settings: &Settings) -> Result<Archive, String> {
 fn archive_of(invocation: &Invocation) -> Result<(String, Archive), Failure> {
     let [url] = &invocation.text_args()[..] else {
         let (count, name) = (invocation.args.len(), invocation.path.name());
-        let text = format!(
-            "{name} takes one argument, the URL of the archive, but has {count}. Put a time such as \
-             \"10m ago\" in quotes"
-        );
+        let text = match count {
+            0 => format!(
+                "{name} needs the URL of the archive, which is the --backup-url of the cluster"
+            ),
+            _ => format!(
+                "{name} takes one argument, the URL of the archive, but has {count}. Put a time such as \
+                 \"10m ago\" in quotes"
+            ),
+        };
         return Err(Failure::new(Exit::BadArgs, text));
     };
     Ok((
