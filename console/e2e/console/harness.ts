@@ -97,7 +97,7 @@ export async function submit(page: Page, action: string, fields: Record<string, 
 async function replacePages(context: BrowserContext, folder: string) {
   // A document that did not come from the network needs this to open a WebSocket to loopback.
   await context.grantPermissions(["local-network-access"]);
-  await context.route("**/lab/assets/*", (route) =>
+  await context.route("**/lab/{assets/*,icon.svg}", (route) =>
     route.fulfill({ path: join(folder, route.request().url().split("/lab/")[1]!) }),
   );
   await context.route("**/console/", async (route) => {

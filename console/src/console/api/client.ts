@@ -4,7 +4,15 @@
 // browser send it.
 
 import { PROBE_MS } from "../limits.ts";
-import { ApiError, isAbort, needsLogin, UNKNOWN, unreachable } from "./errors.ts";
+import {
+  ApiError,
+  isAbort,
+  needsLogin,
+  restoringOf,
+  UNKNOWN,
+  unreachable,
+  type Restoring,
+} from "./errors.ts";
 
 interface Failure {
   code?: number;
@@ -14,6 +22,14 @@ interface Failure {
 let token = "";
 let ahead: Map<string, Promise<unknown>> | undefined = new Map();
 let awaitLogin: (() => Promise<void>) | undefined;
+let showRestoring: ((restoring: Restoring | undefined) => void) | undefined;
+/** The calls that wait for a restore from the archive. */
+let waiting = 0;
+
+/** Sets what shows the progress of a restore from the archive. It gets nothing once no call waits. */
+export function onRestoring(show: typeof showRestoring) {
+  showRestoring = show;
+}
 
 /** Sets what to wait for when a call needs a new token. The call is repeated afterwards. */
 export function onLoginNeeded(wait: () => Promise<void>) {
@@ -66,7 +82,7 @@ export function dropCallsAhead() {
 
 /** Calls a method with a stream of responses. The member sends only as fast as they are taken. */
 export async function* stream<Response>(path: string, request: object, signal?: AbortSignal) {
-  const response = await asUser(() => post(path, request, asCaller(), { signal: signal ?? null }));
+  const response = await onceRestored(() => post(path, request, asCaller(), { signal: signal ?? null }));
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     for (let rest = ""; ;) {
@@ -113,7 +129,7 @@ export async function* socket<Response>(path: string, request: object, signal?: 
 function unary<Response>(path: string, request: object, signal: () => AbortSignal | undefined) {
   const send = () =>
     takeAhead(path, request) ?? post(path, request, asCaller(), { signal: signal() ?? null }).then(bodyOf);
-  return asUser(send) as Promise<Response>;
+  return onceRestored(send) as Promise<Response>;
 }
 
 function takeAhead(path: string, request: object) {
@@ -126,6 +142,26 @@ function takeAhead(path: string, request: object) {
 
 const asCaller = () => (token ? { authorization: token } : {});
 const bodyOf = (response: Response): Promise<unknown> => response.json().catch(disconnected);
+
+/** Repeats a call while the member restores from its archive. The member makes each attempt wait. */
+async function onceRestored<T>(send: () => Promise<T>) {
+  let waits = false;
+  try {
+    for (;;) {
+      try {
+        return await asUser(send);
+      } catch (error) {
+        const restoring = restoringOf(error);
+        if (!restoring) throw error;
+        if (!waits) waiting++;
+        waits = true;
+        showRestoring?.(restoring);
+      }
+    }
+  } finally {
+    if (waits && --waiting === 0) showRestoring?.(undefined);
+  }
+}
 
 async function asUser<T>(send: () => Promise<T>) {
   for (;;) {

@@ -27,15 +27,39 @@ export function needsLogin(error: unknown): boolean {
   );
 }
 
+/** Whether KV has refused a read that Browse may serve: of a compacted revision, or on a stand-by. */
+export const needsBrowse = (error: unknown) =>
+  error instanceof ApiError && /has been compacted|not supported for learner/.test(error.message);
+
+/** How far the member is with a revision that it restores from its archive. */
+export interface Restoring {
+  revision: string;
+  percent: number;
+}
+
+/** The progress in the error of a call that has to be repeated until a restore is done. */
+export function restoringOf(error: unknown): Restoring | undefined {
+  const found =
+    error instanceof ApiError && /^restoring revision (\d+) from the archive: (\d+) %/.exec(error.message);
+  return found ? { revision: found[1]!, percent: Number(found[2]) } : undefined;
+}
+
 /** The errors that leave open whether a change has happened. */
 const UNCERTAIN = /does not answer|timed out|deadline exceeded|leader changed|server stopped|^HTTP 5/;
 
 const REMEDIES: [RegExp, string][] = [
+  [/^cannot read the archive/, "tenet backup status shows what the archive still has."],
+  [/from the archive: \d+ %/, "Try again in a moment."],
+  [/nearest second|cannot be restored/, "Choose another moment."],
+  [/the archive is empty/, "Members shows the state of the backup."],
   [/does not answer/, "Check that it runs and that you can reach it, or open the console of another member."],
   [/no password user/, "This user has only a client certificate. For a password, root must add it anew."],
   [/authentication failed/, "Check both. Root can set a new password with etcdctl user passwd."],
   [/permission denied/, "Your roles do not allow this. Access shows what they do; root can grant more."],
-  [/has been compacted/, "Choose a later revision. Older data is only in snapshots."],
+  [
+    /has been compacted/,
+    "Choose a later revision, or open a snapshot. If the members run with --backup-url, the root role can read older ones.",
+  ],
   [/future revision/, "Choose an earlier revision."],
   [/space exceeded/, "Delete keys, compact under Maintenance, then disarm the alarm under Members."],
   [/no leader|leader changed/, "Try again in a moment. If it lasts, start the members that are down."],
@@ -53,7 +77,10 @@ const REMEDIES: [RegExp, string][] = [
     "All voters must have been connected for 5 seconds. Start those that are down, and try again.",
   ],
   [/URLs are invalid/, "Give scheme, host and port, such as http://10.0.0.4:2380."],
-  [/not supported for learner/, "Open the console of a voting member."],
+  [
+    /not supported for learner/,
+    "A learner or a stand-by cannot do this. Open the console of a voting member.",
+  ],
   [/already exist/, "Choose another, or remove the present one first."],
   [/invalid auth management/, "While authentication is on, the user root and its role must stay."],
   [

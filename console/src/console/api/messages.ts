@@ -48,6 +48,7 @@ export interface WatchResponse {
 export interface Status {
   header: Header;
   leader?: string;
+  isLearner?: boolean;
   dbSize?: string;
   dbSizeInUse?: string;
   dbSizeQuota?: string;

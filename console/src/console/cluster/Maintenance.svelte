@@ -10,7 +10,7 @@
   import { plural, size } from "../ui/format.ts";
   import Frame from "../ui/Frame.svelte";
   import Problem from "../ui/Problem.svelte";
-  import { readOverview } from "./overview.ts";
+  import { backupAge, readOverview } from "./overview.ts";
   import SaveSnapshot from "./SaveSnapshot.svelte";
 
   const KEPT_REVISIONS = 1000;
@@ -28,9 +28,10 @@
   async function compact(event: SubmitEvent) {
     event.preventDefault();
     const revision = String(target);
+    const hasArchive = backupAge(overview.value!.members) !== undefined;
     const question = {
       title: `Compact at revision ${revision}?`,
-      text: `This drops ${plural(target - oldest, "revision")} of history on all members, for good. Keys that were deleted before cannot be brought back, and watchers that are further behind must start anew.`,
+      text: `This drops ${plural(target - oldest, "revision")} of history on all members, for good. Keys that were deleted before ${hasArchive ? "can be brought back only from the archive" : "cannot be brought back"}, and watchers that are further behind must start anew.`,
       action: "Compact",
       danger: true,
       command: etcdctl(`compact ${revision}`),

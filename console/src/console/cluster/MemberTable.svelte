@@ -3,7 +3,7 @@
   import Icon from "../../design/Icon.svelte";
   import { session } from "../shell/session.svelte.ts";
   import Change from "../ui/Change.svelte";
-  import { duration, hexId, micros, plural, size } from "../ui/format.ts";
+  import { duration, hexId, micros, plural, seconds, size } from "../ui/format.ts";
   import Table from "../ui/Table.svelte";
   import { makeLeader, promote, remove } from "./changes.ts";
   import type { Member } from "./overview.ts";
@@ -17,10 +17,11 @@
   let { members, changed, onstart }: Props = $props();
 
   const COLUMNS = ["Member", "Role", "Lag", "Version", "Data", "Disk p99", "Round trip", "Up for"];
+  const hasActions = $derived(session.isRoot && !members.some(({ isStandBy }) => isStandBy));
 </script>
 
 <div class="card">
-  <Table label="Members" columns={session.isRoot ? [...COLUMNS, ""] : COLUMNS}>
+  <Table label="Members" columns={hasActions ? [...COLUMNS, ""] : COLUMNS}>
     {#each members as member (member.id)}
       {const { name, status } = $derived(member)}
       <tr>
@@ -31,13 +32,17 @@
         <td>
           <span class={["badge", { good: member.isLeader, bad: !member.isUp }]}>{member.role}</span>
         </td>
-        <td class="number">{status?.header ? plural(member.behind, "entry", "entries") : "–"}</td>
+        <td class="number">
+          {#if member.isStandBy}{seconds(member.standby_lag_s)}{:else}{status?.header
+              ? plural(member.behind, "entry", "entries")
+              : "–"}{/if}
+        </td>
         <td class="number">{status?.version ?? "–"}</td>
         <td class="number">{status?.header ? size(status.dbSizeInUse) : "–"}</td>
         <td class="number">{micros(member.sync_p99_us)}</td>
         <td class="number">{member.isSelf ? "this member" : micros(member.round_trip_us)}</td>
         <td class="number">{member.uptime_s ? duration(Number(member.uptime_s) * 1000) : "–"}</td>
-        {#if session.isRoot}
+        {#if hasActions}
           <td class="actions">
             {#if !member.member.name}
               <button class="button" aria-label="How to start {name}" onclick={() => onstart(member.id)}>

@@ -4,12 +4,14 @@
   import { unreachable } from "../api/errors.ts";
   import { POLL_MS } from "../limits.ts";
   import { resource } from "../shell/resource.svelte.ts";
-  import { session } from "../shell/session.svelte.ts";
+  import { session, tenet } from "../shell/session.svelte.ts";
   import { useStatus } from "../shell/status.ts";
+  import CommandLine from "../ui/CommandLine.svelte";
   import Frame from "../ui/Frame.svelte";
   import Problem from "../ui/Problem.svelte";
   import AddMember from "./AddMember.svelte";
   import Advice from "./Advice.svelte";
+  import Backup from "./Backup.svelte";
   import Latency from "./Latency.svelte";
   import MemberTable from "./MemberTable.svelte";
   import { readOverview } from "./overview.ts";
@@ -20,6 +22,7 @@
   const overview = resource(readOverview, { everyMs: POLL_MS });
   const status = useStatus();
   const error = $derived(overview.error ?? (status().isReachable ? undefined : unreachable()));
+  const isStandBy = $derived(overview.value?.members.some(({ isSelf, isStandBy }) => isSelf && isStandBy));
   /** The id of the member whose start line is shown. */
   let starting = $state("");
   const added = $derived(overview.value?.members.find(({ id }) => id === starting));
@@ -32,15 +35,27 @@
 
 <Frame title="Members">
   {#snippet tools()}
-    {#if session.isRoot && overview.value}<AddMember members={overview.value.members} {onadded} />{/if}
+    {#if session.isRoot && overview.value && !isStandBy}<AddMember
+        members={overview.value.members}
+        {onadded}
+      />{/if}
   {/snippet}
   <!-- An old report is not shown: it would call a cluster healthy of which nothing is known. -->
   {#if error}
     <Problem {error} />
   {:else if overview.value}
     {const { members, alarms = [] } = $derived(overview.value)}
-    <Quorum {members} {alarms} />
+    {#if isStandBy}
+      <section class="card stack">
+        <h2>This member follows an archive</h2>
+        <p class="soft">It is not part of a cluster. If its cluster is lost, this makes it a new one:</p>
+        <CommandLine command={tenet("backup promote")} />
+      </section>
+    {:else}
+      <Quorum {members} {alarms} />
+    {/if}
     <MemberTable {members} changed={overview.reload} onstart={(id) => (starting = id)} />
+    {#if !isStandBy}<Backup {members} />{/if}
     <Advice overview={overview.value} changed={overview.reload} />
     <Latency {members} />
   {:else}

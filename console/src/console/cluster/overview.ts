@@ -23,6 +23,9 @@ interface Report {
   syncs?: { le_us?: string; count?: string }[];
   round_trip_us?: string;
   uptime_s?: string;
+  /** Absent without --backup-url. */
+  backup?: { is_restorable?: boolean; age_s?: string };
+  standby_lag_s?: string;
 }
 
 export interface Member extends Report {
@@ -31,6 +34,7 @@ export interface Member extends Report {
   isUp: boolean;
   isVoter: boolean;
   isLeader: boolean;
+  isStandBy: boolean;
   /** Whether it serves this console. */
   isSelf: boolean;
 }
@@ -48,6 +52,12 @@ export interface Overview<M = Member> {
   compact_revision?: string;
 }
 
+/** The age in seconds of the newest second that any member knows to be restorable. */
+export function backupAge(members: Pick<Report, "backup">[]): number | undefined {
+  const ages = members.flatMap(({ backup }) => (backup?.is_restorable ? Number(backup.age_s ?? 0) : []));
+  return ages.length ? Math.min(...ages) : undefined;
+}
+
 export async function readOverview(): Promise<Overview> {
   const overview = await probe<Overview<Report>>("overview/members");
   const members = overview.members.map((report) => ({
@@ -57,6 +67,7 @@ export async function readOverview(): Promise<Overview> {
     isUp: report.status !== undefined,
     isVoter: !report.member.isLearner,
     isLeader: report.role === "leader",
+    isStandBy: report.role === "stand-by",
     isSelf: report.member.ID === overview.header.member_id,
   }));
   return { ...overview, members };

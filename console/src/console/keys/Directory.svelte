@@ -2,8 +2,6 @@
 <script lang="ts">
   import Icon, { type IconName } from "../../design/Icon.svelte";
   import { prefixEnd, show, type Bytes } from "../api/bytes.ts";
-  import { call } from "../api/client.ts";
-  import type { RangeResponse } from "../api/messages.ts";
   import { attempt, confirm } from "../shell/dialogs.svelte.ts";
   import { resource } from "../shell/resource.svelte.ts";
   import { href, route } from "../shell/router.svelte.ts";
@@ -16,22 +14,22 @@
   import Problem from "../ui/Problem.svelte";
   import { commandFor, getCommand } from "./commands.ts";
   import { currentPrefix, readable } from "./scope.ts";
-  import { reading, under } from "./span.ts";
-  import { remove } from "./store.ts";
+  import { under } from "./span.ts";
+  import { countKeys, remove } from "./store.ts";
 
   interface Props {
     prefix: Bytes;
     revision: string;
     isPast: boolean;
+    /** Whether the revision is read from the archive, where etcdctl cannot follow. */
+    isArchived: boolean;
     onchange: () => void;
   }
-  let { prefix, revision, isPast, onchange }: Props = $props();
+  let { prefix, revision, isPast, isArchived, onchange }: Props = $props();
 
   const span = $derived(readable(prefix));
-  const counted = resource((signal) =>
-    call<RangeResponse>("kv/range", { ...reading(span, revision), count_only: true }, signal),
-  );
-  const keys = $derived(plural(counted.value?.count, "key"));
+  const counted = resource((signal) => countKeys(span, revision, isPast, signal));
+  const keys = $derived(plural(counted.value, "key"));
   const past = $derived(isPast ? revision : "");
   const to = (page: string, more = {}) => href(page, { prefix: show(prefix), ...more });
   const links: [IconName, string, string][] = $derived([
@@ -77,16 +75,16 @@
     <Restore
       text="Restore this state"
       {span}
-      plan={(signal) => planReturn({ span, since: revision }, signal)}
+      plan={(signal, onread) => planReturn({ span, since: revision }, signal, onread)}
       ondone={() => route.set({ rev: null })}
     />
   {:else if prefix && session.may("write", prefix, prefixEnd(prefix))}
-    <Change danger disabled={counted.loading || !counted.value?.count} onclick={deleteAll}>
+    <Change danger disabled={counted.loading || !Number(counted.value)} onclick={deleteAll}>
       <Icon name="trash" />Delete directory
     </Change>
   {/if}
 </div>
-<CommandLine command={getCommand(prefix, past, "--prefix", "--keys-only")} />
+{#if !isArchived}<CommandLine command={getCommand(prefix, past, "--prefix", "--keys-only")} />{/if}
 
 <style>
   h2.mono {

@@ -24,7 +24,14 @@
   import { only } from "./span.ts";
   import { readKey, remove } from "./store.ts";
 
-  let { key, revision, onchange }: { key: Bytes; revision: string; onchange?: () => void } = $props();
+  interface Props {
+    key: Bytes;
+    revision: string;
+    /** Whether the revision is read from the archive, where etcdctl cannot follow. */
+    isArchived: boolean;
+    onchange?: () => void;
+  }
+  let { key, revision, isArchived, onchange }: Props = $props();
 
   const VIEWS = [
     { value: "", text: "Value" },
@@ -35,7 +42,12 @@
       void drafts.saves;
       return readKey(key, revision, signal);
     },
-    { everyMs: POLL_MS },
+    {
+      // The past does not change, and asking for it again could make the member restore it again.
+      get everyMs() {
+        return revision ? 0 : POLL_MS;
+      },
+    },
   );
   const kv = $derived(found.value);
   const value = $derived(fromWire(kv?.value));
@@ -96,16 +108,18 @@
 </div>
 <Problem error={found.error} retry={found.reload} />
 {#if view && kv !== undefined}
-  <History {key} {written} onchange={changed} />
+  <History {key} {written} archived={isArchived ? revision : ""} onchange={changed} />
 {:else if kv}
   <p class="soft small">
     Version {count(kv.version)} · written at revision {kv.mod_revision} · created at {kv.create_revision}
     {#if kv.lease}· <a href={href("leases", { id: hexId(kv.lease) })}>lease {hexId(kv.lease)}</a>{/if}
   </p>
   <Value {key} {value} />
-  <CommandLine command={getCommand(key, revision)} />
+  {#if !isArchived}<CommandLine command={getCommand(key, revision)} />{/if}
 {:else if kv === null}
   <Empty title={revision ? `No such key at revision ${revision}` : "No such key"}>
-    If it was deleted after the last compaction, its history can bring it back.
+    {isArchived
+      ? "Choose another moment."
+      : "If it was deleted after the last compaction, its history can bring it back."}
   </Empty>
 {/if}

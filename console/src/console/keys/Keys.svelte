@@ -10,6 +10,7 @@
   import { href, route } from "../shell/router.svelte.ts";
   import { session } from "../shell/session.svelte.ts";
   import { useStatus } from "../shell/status.ts";
+  import { useIsArchived } from "../time/archive.svelte.ts";
   import Moment from "../time/Moment.svelte";
   import Change from "../ui/Change.svelte";
   import Empty from "../ui/Empty.svelte";
@@ -24,6 +25,7 @@
   import { separatorOf } from "./row.ts";
   import Scope from "./Scope.svelte";
   import { currentPrefix, readable } from "./scope.ts";
+  import { callOutsideArchive } from "./store.ts";
   import { Tree } from "./tree.svelte.ts";
   import TreeList from "./TreeList.svelte";
 
@@ -37,12 +39,19 @@
   const loaded: Resource<Tree> = resource(async (signal) => {
     void drafts.saves;
     return Tree.load(
-      { span: readable(prefix), separator, revision, call, signal },
+      {
+        span: readable(prefix),
+        separator,
+        revision,
+        call: revision || !session.isRoot ? call : callOutsideArchive(),
+        signal,
+      },
       prefix,
       untrack(() => loaded.value),
     );
   });
   const tree = $derived(loaded.value);
+  const isArchived = useIsArchived(() => revision);
   const status = useStatus();
   const newer = $derived(tree ? BigInt(status().header.revision) - BigInt(tree.source.revision) : 0n);
 
@@ -80,7 +89,11 @@
     {#if mayCreate}<Change onclick={create}><Icon name="plus" />New key</Change>{/if}
   {/snippet}
   <Problem error={loaded.error ?? tree?.error} retry={loaded.reload} />
-  {#if tree?.rows === 0 && !key}
+  {#if isArchived() && loaded.loading && tree?.source.revision !== revision}
+    <Empty title="Going back to revision {revision}…">
+      It is compacted, so the member reads it from the archive. For a large store that takes a while.
+    </Empty>
+  {:else if tree?.rows === 0 && !key}
     <Empty
       title="No keys{prefix && ` under ${show(prefix)}`}{revision && ` at revision ${revision}`}"
       command={revision ? undefined : examplePut(prefix)}
@@ -92,7 +105,7 @@
     <Panes>
       {#snippet head()}
         <span class={revision ? "badge warn" : "soft"}>
-          {revision ? "The past: revision" : "Revision"}
+          {isArchived() ? "The archive: revision" : revision ? "The past: revision" : "Revision"}
           {tree.source.revision}
         </span>
         {#if revision}
@@ -106,12 +119,13 @@
       {#snippet list()}<TreeList {tree} />{/snippet}
       {#key key}
         {#if key}
-          <Key {key} {revision} onchange={loaded.reload} />
+          <Key {key} {revision} isArchived={isArchived()} onchange={loaded.reload} />
         {:else}
           <Directory
             prefix={dir}
             revision={tree.source.revision}
             isPast={revision !== ""}
+            isArchived={isArchived()}
             onchange={loaded.reload}
           />
         {/if}

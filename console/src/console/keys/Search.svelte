@@ -5,6 +5,7 @@
   import { fromWire, parse, show } from "../api/bytes.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
+  import { useIsArchived } from "../time/archive.svelte.ts";
   import Moment from "../time/Moment.svelte";
   import Empty from "../ui/Empty.svelte";
   import { count, plural } from "../ui/format.ts";
@@ -32,6 +33,7 @@
   let field: HTMLInputElement;
   const key = $derived(parse(route.get("key")));
   const revision = $derived(route.get("rev"));
+  const isArchived = useIsArchived(() => revision);
 
   $effect(() => {
     void round;
@@ -142,7 +144,9 @@
         {/if}
       {/snippet}
       {#key key}
-        {#if key}<Key {key} {revision} />{:else}<p class="soft">Choose a match to see its value.</p>{/if}
+        {#if key}<Key {key} {revision} isArchived={isArchived()} />{:else}<p class="soft">
+            Choose a match to see its value.
+          </p>{/if}
       {/key}
     </Panes>
   {/if}

@@ -2,18 +2,54 @@
 
 import { fromWire, toWire, type Bytes } from "../api/bytes.ts";
 import { call, change } from "../api/client.ts";
+import { needsBrowse } from "../api/errors.ts";
 import type { KeyValue, RangeResponse, TxnResponse } from "../api/messages.ts";
+import { POLL_MS } from "../limits.ts";
 import { bounds, reading, type Span } from "./span.ts";
 
 export const readingKey = (key: Bytes, revision = "") => reading({ key, end: "" }, revision);
 
 export async function readKey(key: Bytes, revision = "", signal?: AbortSignal): Promise<KeyValue | null> {
-  return (await call<RangeResponse>("kv/range", readingKey(key, revision), signal)).kvs?.[0] ?? null;
+  // Only Browse reads from the archive.
+  const path = revision ? "browse/read" : "kv/range";
+  return (await call<RangeResponse>(path, readingKey(key, revision), signal)).kvs?.[0] ?? null;
 }
 
 export async function readValue(key: Bytes, revision: string, signal?: AbortSignal): Promise<Bytes | null> {
   const found = await readKey(key, revision, signal);
   return found && fromWire(found.value);
+}
+
+/**
+ * A `call` for Browse that fails once its revision is compacted. The member would restore that revision
+ * from its archive, which is much work for a page that only wants the present.
+ */
+export function callOutsideArchive(): typeof call {
+  let checkedMs = Date.now();
+  return async (path, request, signal) => {
+    if (Date.now() > checkedMs + POLL_MS) {
+      const { span } = request as { span: object };
+      await call("kv/range", { ...span, range_end: "", count_only: true }, signal);
+      checkedMs = Date.now();
+    }
+    return call(path, request, signal);
+  };
+}
+
+/** The number of keys of a span. Only with `isPast` is it looked for in the archive. */
+export async function countKeys(
+  span: Span,
+  revision: string,
+  isPast: boolean,
+  signal: AbortSignal,
+): Promise<string> {
+  const request = reading(span, revision);
+  try {
+    return (await call<RangeResponse>("kv/range", { ...request, count_only: true }, signal)).count ?? "0";
+  } catch (error) {
+    if (!isPast || !needsBrowse(error)) throw error;
+    return (await call<{ children?: string }>("browse/outline", { span: request }, signal)).children ?? "0";
+  }
 }
 
 /** The condition that a key was last written at this revision, or with "0" that it does not exist. */

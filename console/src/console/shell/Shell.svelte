@@ -3,7 +3,9 @@
   import Icon from "../../design/Icon.svelte";
   import Sheet from "../../design/Sheet.svelte";
   import type { Status } from "../api/messages.ts";
+  import StandBy from "../cluster/StandBy.svelte";
   import Drafts from "../keys/Drafts.svelte";
+  import ArchiveProgress from "../time/ArchiveProgress.svelte";
   import { copy } from "../ui/Copy.svelte";
   import { dispatch, useCommands } from "./commands.svelte.ts";
   import Dialogs from "./Dialogs.svelte";
@@ -93,7 +95,9 @@
   </header>
   <Navigation />
   <div class="content">
+    {#if status.isLearner}<StandBy />{/if}
     <Drafts />
+    <ArchiveProgress />
     <main bind:this={main} tabindex="-1"><Outlet /></main>
   </div>
 </div>

@@ -12,7 +12,10 @@ export interface Resource<T> {
  * Runs `load` now, and again when state changes that it has read before its first `await`.
  * With `everyMs` it is also repeated, unless the tab is hidden. An outdated run is aborted.
  */
-export function resource<T>(load: (signal: AbortSignal) => Promise<T>, { everyMs = 0 } = {}): Resource<T> {
+export function resource<T>(
+  load: (signal: AbortSignal) => Promise<T>,
+  options = { everyMs: 0 },
+): Resource<T> {
   let value = $state.raw<T>();
   let error = $state.raw<unknown>();
   let loading = $state(true);
@@ -23,7 +26,7 @@ export function resource<T>(load: (signal: AbortSignal) => Promise<T>, { everyMs
     const abort = new AbortController();
     let timer: ReturnType<typeof setTimeout>;
     const repeat = () => {
-      timer = setTimeout(() => (document.hidden ? repeat() : run(false)), everyMs);
+      timer = setTimeout(() => (document.hidden ? repeat() : run(false)), options.everyMs);
     };
     const run = async (isFirst: boolean) => {
       const [result] = await Promise.allSettled([load(abort.signal)]);
@@ -31,7 +34,7 @@ export function resource<T>(load: (signal: AbortSignal) => Promise<T>, { everyMs
       if (result.status === "fulfilled") [value, error] = [result.value, undefined];
       else [value, error] = [isFirst ? undefined : value, result.reason];
       loading = false;
-      if (everyMs) repeat();
+      if (options.everyMs) repeat();
     };
     loading = true;
     void run(true);

@@ -84,7 +84,12 @@ class Session {
 export const session = new Session();
 
 /** The line that runs a command of etcdctl against this member, as this user. */
-export function etcdctl(command: string): string {
+export const etcdctl = (command: string) => `etcdctl ${connection()} ${command}`;
+
+/** The same for a command of tenet. */
+export const tenet = (command: string) => `tenet ${command} ${connection()}`;
+
+function connection(): string {
   const user = session.user && ` --user=${shellWord(fromText(session.user))}`;
-  return `etcdctl --endpoints=${shellWord(location.origin)}${user} ${command}`;
+  return `--endpoints=${shellWord(location.origin)}${user}`;
 }

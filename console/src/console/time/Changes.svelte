@@ -13,11 +13,12 @@
   import Empty from "../ui/Empty.svelte";
   import Frame from "../ui/Frame.svelte";
   import Problem from "../ui/Problem.svelte";
+  import { isDropped } from "./archive.ts";
   import { listChanges, planReturn, type Change } from "./changes.ts";
   import Differences from "./Differences.svelte";
   import Moment from "./Moment.svelte";
   import Restore from "./Restore.svelte";
-  import { readTimeline, whenOf, withoutToday } from "./timeline.ts";
+  import { localTimeOf, whenOf, withoutToday } from "./timeline.ts";
 
   const FILTERS = [
     { value: "", text: "All changes" },
@@ -35,15 +36,22 @@
   const query = $derived({ span: readable(currentPrefix()), since: route.get("from"), onlyDeleted });
   const until = $derived(route.get("to"));
   let wanted = $state(LIST_BATCH);
-  const found = resource(async (signal) => ({
-    ...(await listChanges({ ...query, until }, wanted, signal)),
-    timeline: await readTimeline(signal),
-  }));
+  const found = resource((signal) => listChanges({ ...query, until }, wanted, signal));
+  /** The beginning of the archive, if that has more than the member. */
+  const older = $derived.by(() => {
+    const first = found.value?.timeline.archived?.[0]?.first;
+    return first && isDropped(found.value!.timeline, first.revision) ? first : undefined;
+  });
   const differs = ({ kind }: Change) => kind !== "equal" && kind !== "transient";
-  const when = ({ written }: Change) => whenOf(found.value!.timeline, written);
+  const when = ({ written, isExact }: Change) => (isExact ? whenOf(found.value!.timeline, written) : "");
 
-  const read = ({ key, earlier, written }: Change, signal: AbortSignal) =>
-    Promise.all([readValue(key, earlier, signal), readValue(key, written, signal)]);
+  function describe(change: Change): string {
+    if (!change.isExact) return `Deleted between revisions ${change.earlier} and ${change.written}`;
+    return [`${EVENTS[change.kind]} at revision ${change.written}`, when(change)].filter(Boolean).join(", ");
+  }
+
+  const read = ({ key, earlier, later }: Change, signal: AbortSignal) =>
+    Promise.all([readValue(key, earlier, signal), readValue(key, later, signal)]);
 
   useCommands(() => [{ title: "Compare again", key: "r", run: found.reload }]);
 </script>
@@ -66,18 +74,29 @@
         text={onlyDeleted ? "Bring all back" : "Undo these changes"}
         span={query.span}
         seen={found.value.until}
-        plan={(signal) => planReturn(query, signal)}
+        plan={(signal, onread) => planReturn(query, signal, onread)}
         ondone={found.reload}
       />
     {/if}
   </div>
   <Problem error={found.error} retry={found.reload} />
+  {#if found.value?.isArchived}
+    <p class="soft small">
+      Revision {found.value.since} is read from the archive, so two states are compared. Keys that were created
+      and deleted in between are not listed.
+    </p>
+  {:else if older && !query.since}
+    <p class="soft small">
+      This begins at the last compaction. The archive reaches back to {localTimeOf(older)}: choose a moment
+      with “From”.
+    </p>
+  {/if}
   {#if found.value?.changes.length}
     <Differences
       items={found.value.changes}
       seen={found.value.until}
-      describe={(change) =>
-        [`${EVENTS[change.kind]} at revision ${change.written}`, when(change)].filter(Boolean).join(", ")}
+      {describe}
+      historyAt={({ isExact, earlier }) => (isExact ? "" : earlier)}
       note={(change) => (change.writtenBytes ? "" : withoutToday(when(change)))}
       {read}
       plan={({ key, earlier }, signal) => planReturn({ span: only(key), since: earlier }, signal)}
@@ -87,7 +106,11 @@
     </Differences>
   {:else if found.value && onlyDeleted}
     <Empty title="No deleted keys">
-      A deleted key is listed here until the next compaction. After that, open a snapshot.
+      {#if found.value.timeline.archived}
+        To find a key that was deleted earlier, begin at a moment at which it existed.
+      {:else}
+        A deleted key is listed here until the next compaction. After that, open a snapshot.
+      {/if}
     </Empty>
   {:else if found.value}
     <Empty title="Nothing has changed" command={examplePut(currentPrefix())}>
@@ -97,7 +120,7 @@
 </Frame>
 
 <style>
-  p {
+  .row p {
     margin-right: auto;
   }
 </style>

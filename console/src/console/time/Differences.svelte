@@ -25,10 +25,12 @@
     /** Plans the return of one key to its earlier value. */
     plan: (item: Item, signal: AbortSignal) => Promise<Plan>;
     onrestored: () => void;
+    /** The revision at which the history of a key is opened, if not the newest. */
+    historyAt?: (item: Item) => string;
     /** Stands beside the counts. */
     children?: Snippet;
   }
-  let { items, seen, describe, note, read, plan, onrestored, children }: Props = $props();
+  let { items, seen, describe, note, read, plan, onrestored, historyAt, children }: Props = $props();
 
   const key = $derived(parse(route.get("key")) || items[0]!.key);
   const index = $derived(items.findIndex((item) => item.key === key));
@@ -67,7 +69,11 @@
   <div class="row apart">
     <p class="soft small">
       {chosen ? describe(chosen) : "This key is not in the list, or no longer"} ·
-      <a href={href("keys", { key: show(key), view: "history" })}>History</a>
+      <a
+        href={href("keys", { key: show(key), view: "history", rev: (chosen && historyAt?.(chosen)) || null })}
+      >
+        History
+      </a>
     </p>
     {#if chosen && chosen.kind !== "created" && chosen.kind !== "equal"}
       {#key key}

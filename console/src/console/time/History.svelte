@@ -21,9 +21,11 @@
     key: Bytes;
     /** The revision of the last write. The history is read again when it changes. */
     written: string | undefined;
+    /** A revision in the archive, at which the history ends. Empty for the member's own history. */
+    archived: string;
     onchange: () => void;
   }
-  let { key, written, onchange }: Props = $props();
+  let { key, written, archived, onchange }: Props = $props();
 
   interface HistoryResponse {
     versions?: KeyVersion[];
@@ -37,7 +39,7 @@
     const versions: KeyVersion[] = [];
     let page: HistoryResponse = { more: true };
     for (let left = pages; left && page.more; left--) {
-      const until = versions.length ? String(BigInt(versions.at(-1)!.mod_revision) - 1n) : "";
+      const until = versions.length ? String(BigInt(versions.at(-1)!.mod_revision) - 1n) : archived;
       page = await call("browse/history", { span: readingKey(key, until) }, signal);
       versions.push(...(page.versions ?? []));
     }
@@ -102,24 +104,36 @@
       </label>
     {/if}
     {#if history.value?.more}<button class="button" onclick={() => pages++}>Read older ones</button>{/if}
-    {#if restored && (index > 0 || !chosen.version)}
+    {#if restored && (archived || index > 0 || !chosen.version)}
       <Restore
         text={chosen.version ? "Restore this value" : "Bring it back"}
         span={only(key)}
-        seen={versions[0]!.mod_revision}
+        seen={archived ? undefined : versions[0]!.mod_revision}
         plan={(signal) => planReturn({ span: only(key), since: restored }, signal)}
         ondone={done}
       />
     {/if}
   </div>
-  {#if !history.value?.more && versions.at(-1)?.version !== "1"}
-    <p class="soft small">Older versions were dropped by the compaction at revision {compacted}.</p>
+  {const isCut = $derived(!history.value?.more && versions.at(-1)?.version !== "1")}
+  {#if archived}
+    <p class="soft small">
+      This is the history up to revision {archived}, from the archive.
+      {#if isCut}For older versions, choose an earlier moment.{/if}
+    </p>
+  {:else if isCut}
+    <p class="soft small">
+      Older versions were dropped by the compaction at revision {compacted}.
+      {#if history.value!.timeline.archived}To read them from the archive, choose a moment with “As of”.{/if}
+    </p>
   {/if}
   <Difference {key} {read} />
-  <CommandLine command={getCommand(key, restored)} />
+  {#if !archived}<CommandLine command={getCommand(key, restored)} />{/if}
 {:else if history.value}
   <Empty title="No history">
-    This key never existed, or a compaction has dropped it. A snapshot may still have it.
+    This key never existed, or a compaction has dropped it.
+    {history.value.timeline.archived
+      ? "The archive may still have it: choose an earlier moment with “As of”."
+      : "A snapshot may still have it."}
   </Empty>
 {/if}
 

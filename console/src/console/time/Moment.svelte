@@ -1,12 +1,31 @@
 <!-- Chooses the revision in a parameter of the address, by its number or by a time. -->
+<script lang="ts" module>
+  /** The time by which a revision was last chosen. The member does not tell those of the archive. */
+  let last = { revision: "", time: "" };
+</script>
+
 <script lang="ts">
   import Icon from "../../design/Icon.svelte";
   import { isRevision } from "../keys/span.ts";
+  import { LOOKUP_PAUSE_MS } from "../limits.ts";
   import { useCommands } from "../shell/commands.svelte.ts";
   import { attempt } from "../shell/dialogs.svelte.ts";
+  import { resource } from "../shell/resource.svelte.ts";
   import { route } from "../shell/router.svelte.ts";
+  import { session } from "../shell/session.svelte.ts";
   import Form from "../ui/Form.svelte";
-  import { isCompacted, localTime, readTimeline, revisionAt, timeOf, type Timeline } from "./timeline.ts";
+  import Problem from "../ui/Problem.svelte";
+  import {
+    archivedAt,
+    isDropped,
+    isInGap,
+    needsArchive,
+    placeOf,
+    readableRuns,
+    revisionIn,
+    sampledAt,
+  } from "./archive.ts";
+  import { isCompacted, localTime, localTimeOf, readTimeline, timeOf, type Timeline } from "./timeline.ts";
 
   interface Props {
     label: string;
@@ -21,13 +40,28 @@
 
   let open = $state(false);
   let timeline = $state.raw<Timeline>();
-  let revision = $state("");
+  /** The revision that was typed, or that the member's samples give for the time. */
+  let sampled = $state("");
   let time = $state("");
+  /** A typed time that the archive has to be asked for. */
+  let askedMs = $state<number>();
   const chosen = $derived(route.get(name));
-  const range = $derived({ min: timeline?.compact_revision ?? "1", max: timeline?.header.revision });
+  const runs = $derived(timeline ? readableRuns(timeline) : []);
+  const own = $derived({ min: timeline?.compact_revision ?? "1", max: timeline?.header.revision });
   const firstSample = $derived(
-    timeline?.moments?.find((moment) => Number(moment.revision) >= Number(range.min)),
+    timeline?.moments?.find((moment) => Number(moment.revision) >= Number(own.min)),
   );
+
+  const lookup = resource(async (signal) => {
+    const unixMs = askedMs;
+    if (!open || unixMs === undefined) return undefined;
+    await new Promise((resolve) => setTimeout(resolve, LOOKUP_PAUSE_MS));
+    return { unixMs, revision: await archivedAt(unixMs, signal) };
+  });
+  const isLooking = $derived(askedMs !== undefined && lookup.loading);
+  const found = $derived(lookup.value?.unixMs === askedMs ? lookup.value?.revision : undefined);
+  const revision = $derived(isLooking ? "" : (found ?? sampled));
+  const isMissing = $derived(timeline !== undefined && isInGap(timeline, Number(revision)));
 
   const begin = () =>
     attempt(async () => {
@@ -37,15 +71,18 @@
     });
 
   function byRevision(typed: string) {
-    [revision, time] = [typed, localTime(timeOf(timeline!, typed))];
+    [sampled, askedMs] = [typed, undefined];
+    time = localTime(timeOf(timeline!, typed)) || (typed === last.revision ? last.time : "");
   }
 
   function byTime(typed: string) {
     const unixMs = Date.parse(typed);
-    [revision, time] = [isCompacted(timeline!, unixMs) ? "" : (revisionAt(timeline!, unixMs) ?? ""), typed];
+    [sampled, time] = [sampledAt(timeline!, unixMs), typed];
+    askedMs = needsArchive(timeline!, unixMs) ? unixMs : undefined;
   }
 
   function choose(value: string) {
+    if (value) last = { revision: value, time };
     route.set({ [name]: value });
     open = false;
   }
@@ -61,7 +98,7 @@
 <Form
   title="{label} which moment?"
   action="Show"
-  disabled={!revision}
+  disabled={!revision || isMissing}
   bind:open
   submit={() => choose(revision)}
 >
@@ -71,7 +108,8 @@
       <input
         class="field"
         type="number"
-        {...range}
+        min={runs[0]?.[0]}
+        max={own.max}
         value={revision}
         oninput={({ currentTarget }) => byRevision(currentTarget.value)}
       />
@@ -90,25 +128,52 @@
   <input
     type="range"
     aria-label="Place in the history"
-    {...range}
-    value={revision || range.min}
-    oninput={({ currentTarget }) => byRevision(currentTarget.value)}
+    min="0"
+    max={placeOf(runs, Number(own.max))}
+    value={placeOf(runs, Number(revision))}
+    oninput={({ currentTarget }) => byRevision(String(revisionIn(runs, currentTarget.valueAsNumber)))}
   />
-  {#if time && !revision}
+  {#if isLooking}
+    <p class="soft" role="status">Looking that time up in the archive…</p>
+  {:else if askedMs !== undefined && !revision}
+    <Problem error={lookup.error} />
+  {:else if isMissing}
+    <p class="warn" role="status">The archive does not have this revision. Choose one of those below.</p>
+  {:else if timeline?.archived && isDropped(timeline, revision) && Number(revision) >= runs[0]![0]}
+    <p role="status">This revision is read from the archive, which may take a while.</p>
+  {:else if time && !revision}
     <p class="warn" role="status">
       {#if isCompacted(timeline!, Date.parse(time))}
-        The history of that time was dropped by the compaction at revision {range.min}. Choose a later time,
-        or open a snapshot.
+        The history of that time was dropped by the compaction at revision {own.min}. Choose a later time, or
+        open a snapshot.
       {:else}
         This member does not know the revision of that time, which is before its start. Choose a later one, or
         a revision.
       {/if}
     </p>
   {/if}
-  <p class="soft small">
-    Revisions {range.min} to {range.max} can be read.
-    {#if firstSample}Times are known from {localTime(Number(firstSample.unix_s) * 1000)} on.{/if}
-  </p>
+  <div class="soft small">
+    {#if timeline?.archived}
+      <p>The member keeps the revisions from {own.min} on. The archive has:</p>
+      <ul class="figures">
+        {#each timeline.archived as { first, last }, index (index)}
+          <li>{localTimeOf(first)} to {localTimeOf(last)}, revisions {first.revision} to {last.revision}</li>
+        {/each}
+      </ul>
+    {:else}
+      <p>
+        Revisions {own.min} to {own.max} can be read.
+        {#if firstSample}Times are known from {localTimeOf(firstSample)} on.{/if}
+      </p>
+      <p>
+        {#if session.isRoot}
+          This member has no archive to go further back. <code>--backup-url</code> gives it one.
+        {:else}
+          Going further back needs the root role, and members with <code>--backup-url</code>.
+        {/if}
+      </p>
+    {/if}
+  </div>
   {#if chosen}<p>
       <button type="button" class="button" onclick={() => choose("")}>{label} {unset}</button>
     </p>{/if}
@@ -117,5 +182,8 @@
 <style>
   label {
     flex: 1 1 12rem;
+  }
+  code {
+    white-space: nowrap;
   }
 </style>

@@ -11,6 +11,7 @@
   import Form from "../ui/Form.svelte";
   import { count, plural } from "../ui/format.ts";
   import Problem from "../ui/Problem.svelte";
+  import ArchiveProgress from "./ArchiveProgress.svelte";
   import { partLength, partsOf, run, type Plan, type Step } from "./plan.ts";
   import { Selection } from "./selection.svelte.ts";
   import Steps from "./Steps.svelte";
@@ -20,8 +21,9 @@
     /** The keys that the user must be allowed to write. */
     span: Span;
     /** The revision at which the page shows the live keys, if it does. */
-    seen?: string;
-    plan: (signal: AbortSignal) => Promise<Plan>;
+    seen?: string | undefined;
+    /** May tell which share of the values it has read. */
+    plan: (signal: AbortSignal, onread: (share: number) => void) => Promise<Plan>;
     /** Called once the dialog has closed, if it may have changed anything. */
     ondone: () => void;
   }
@@ -32,6 +34,7 @@
   /** The keys that were restored since the dialog opened, and while it runs those that it is to reach. */
   let done = $state(0);
   let total = $state(0);
+  let shareRead = $state(0);
   /** The steps of a transaction without an answer. The next plan shows whether it has happened. */
   let unanswered: Step[] = [];
 
@@ -51,7 +54,8 @@
 
   async function prepare(signal: AbortSignal) {
     const shown = seen;
-    const { steps, revision } = await plan(signal);
+    shareRead = 0;
+    const { steps, revision } = await plan(signal, (share) => (shareRead = share));
     const left = new Set(steps.map(({ key }) => key));
     [done, unanswered] = [done + unanswered.filter(({ key }) => !left.has(key)).length, []];
     selection ??= new Selection(shown ?? revision);
@@ -106,6 +110,10 @@
     <Problem error={planned.error} retry={planned.reload} />
     {#if planned.loading}
       <p class="soft" role="status">Finding out what would happen…</p>
+      <ArchiveProgress plain />
+      {#if shareRead}<p>
+          <Bar share={shareRead} text="{Math.floor(100 * shareRead)} % of the values read" />
+        </p>{/if}
     {:else if selection && planned.value?.steps.length}
       <Steps steps={planned.value.steps} {selection} />
       <p class="soft small">

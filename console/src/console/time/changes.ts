@@ -2,13 +2,16 @@
 
 import { fromWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
+import { needsBrowse } from "../api/errors.ts";
 import type { KeyValue, TxnResponse } from "../api/messages.ts";
-import { READ_BYTES_MAX, RESTORED_KEYS_MAX } from "../limits.ts";
+import { READ_BYTES_MAX, RESTORED_KEYS_MAX, SINGLE_READS_MAX } from "../limits.ts";
 import { onWire, reading, type Span } from "../keys/span.ts";
-import { readingKey } from "../keys/store.ts";
+import { readingKey, readKey } from "../keys/store.ts";
 import { session } from "../shell/session.svelte.ts";
+import { isDropped } from "./archive.ts";
 import type { Kind } from "./ChangeRow.svelte";
 import { checkFits, chunks, type Plan, type Step } from "./plan.ts";
+import { readTimeline } from "./timeline.ts";
 
 /** A revision of a key. A deletion has no version. */
 export interface KeyVersion {
@@ -24,6 +27,10 @@ export interface Change {
   earlier: string;
   /** The revision of the last write or of the deletion. */
   written: string;
+  /** False for a compacted deletion, of which it is only known that it was not after `written`. */
+  isExact: boolean;
+  /** A revision at which the key has its later value. */
+  later: string;
   /** The stored sizes at both; zero where the key does not exist. */
   earlierBytes: number;
   writtenBytes: number;
@@ -37,10 +44,16 @@ interface Query {
   onlyDeleted?: boolean;
 }
 
+interface KeyChange {
+  key: string;
+  before?: KeyVersion;
+  after: KeyVersion;
+}
+
 interface ChangesResponse {
   revision: string;
   since: string;
-  changes?: { key: string; before?: KeyVersion; after: KeyVersion }[];
+  changes?: KeyChange[];
   next?: string;
 }
 
@@ -49,14 +62,17 @@ const NUMBERS_BYTES = 48;
 
 /**
  * Lists at least `wanted` keys that were written, if there are so many. Those that were created and
- * deleted again are "transient", and those that have their earlier value are "equal".
+ * deleted again are "transient", and those that have their earlier value are "equal". From a revision
+ * in the archive, only two states are compared, so none is found to be transient.
  */
 export async function listChanges(query: Query, wanted: number, signal: AbortSignal) {
   const found = await readChanges(query, wanted, signal);
   if (query.onlyDeleted) return found;
   const { since, until } = found;
   const span = { ...query.span, end: found.next || query.span.end };
-  const deleted = await readChanges({ span, since, until, onlyDeleted: true }, wanted, signal);
+  const deleted = found.isArchived
+    ? { changes: [], next: "" }
+    : await readChanges({ span, since, until, onlyDeleted: true }, wanted, signal);
   const next = deleted.next || found.next;
   const known = new Set(found.changes.map(({ key }) => key));
   const transient = deleted.changes.filter(({ key }) => !known.has(key));
@@ -68,18 +84,24 @@ export async function listChanges(query: Query, wanted: number, signal: AbortSig
   );
   for await (const { change, before, after } of readSides(suspects, until, signal))
     if (before!.value === after!.value) change.kind = "equal";
-  return { changes: changes.sort((a, b) => (a.key < b.key ? -1 : 1)), since, until, next };
+  return { ...found, changes: changes.sort((a, b) => (a.key < b.key ? -1 : 1)), next };
 }
 
 /** Plans the return from the newest state to that at `since`, or the return of deleted keys. */
-export async function planReturn(query: Omit<Query, "until">, signal: AbortSignal): Promise<Plan> {
+export async function planReturn(
+  query: Omit<Query, "until">,
+  signal: AbortSignal,
+  onread?: (share: number) => void,
+): Promise<Plan> {
   const { changes, until } = await readChanges(query, RESTORED_KEYS_MAX + 1, signal);
   checkFits(
     changes.length,
     changes.reduce((sum, { earlierBytes }) => sum + earlierBytes, 0),
   );
   const steps: Step[] = [];
+  let read = 0;
   for await (const { change, before, after } of readSides(changes, until, signal)) {
+    onread?.(++read / changes.length);
     if (before && after && before.value === after.value) continue;
     steps.push({
       key: change.key,
@@ -95,37 +117,59 @@ export async function planReturn(query: Omit<Query, "until">, signal: AbortSigna
 /** Reads changes in the order of their keys, until there are `wanted` or no more. */
 async function readChanges(query: Query, wanted: number, signal: AbortSignal) {
   let { span, since, until = "" } = query;
-  const changes: Change[] = [];
-  while (span.key && changes.length < wanted) {
+  const listed: KeyChange[] = [];
+  while (span.key && listed.length < wanted) {
     const request = { span: reading(span, until), since: onWire(since), only_deleted: query.onlyDeleted };
     const page = await call<ChangesResponse>("browse/changes", request, signal);
     [span, since, until] = [{ ...span, key: fromWire(page.next) }, page.since, page.revision];
-    for (const { key, before, after } of page.changes ?? []) {
-      changes.push({
-        key: fromWire(key),
-        kind: !before ? "created" : after.version ? "changed" : "deleted",
-        earlier: query.onlyDeleted ? String(BigInt(after.mod_revision) - 1n) : since,
-        written: after.mod_revision,
-        earlierBytes: Number(before?.bytes ?? 0),
-        writtenBytes: after.version ? Number(after.bytes) : 0,
-      });
-    }
+    listed.push(...(page.changes ?? []));
   }
   if (BigInt(since) > BigInt(until))
     throw new Error(`Revision ${since} is after ${until}. Choose an earlier one to begin with.`);
-  return { changes, since, until, next: span.key };
+  // Read last, so that it has any compaction that the pages have met.
+  const timeline = await readTimeline(signal);
+  const isArchived = timeline.archived !== undefined && isDropped(timeline, since);
+  const changes = listed.map(({ key, before, after }): Change => {
+    // The member keeps few revisions of the archive open, so values are read at the two ends.
+    const isAtSince = !query.onlyDeleted || (isArchived && BigInt(before!.mod_revision) <= BigInt(since));
+    return {
+      key: fromWire(key),
+      kind: !before ? "created" : after.version ? "changed" : "deleted",
+      earlier: isAtSince ? since : String(BigInt(after.mod_revision) - 1n),
+      written: after.mod_revision,
+      isExact:
+        !isArchived ||
+        Boolean(after.version) ||
+        BigInt(after.mod_revision) > BigInt(timeline.compact_revision!),
+      later: isArchived ? until : after.mod_revision,
+      earlierBytes: Number(before?.bytes ?? 0),
+      writtenBytes: after.version ? Number(after.bytes) : 0,
+    };
+  });
+  return { changes, since, until, next: span.key, timeline, isArchived };
 }
 
 /** Reads the keys of changes as they were before, and as they are at `until`. */
 async function* readSides(changes: Change[], until: string, signal: AbortSignal) {
   const bytesOf = ({ earlierBytes, writtenBytes }: Change) => earlierBytes + writtenBytes;
   for (const batch of chunks(changes, session.txnOpsMax, READ_BYTES_MAX, bytesOf)) {
-    const read = async (revisionOf: (change: Change) => string): Promise<(KeyValue | undefined)[]> => {
-      const success = batch.map((change) => ({ request_range: readingKey(change.key, revisionOf(change)) }));
-      const { responses } = await call<TxnResponse>("kv/txn", { success }, signal);
-      return responses!.map(({ response_range }) => response_range!.kvs?.[0]);
-    };
-    const [before, after] = await Promise.all([read(({ earlier }) => earlier), read(() => until)]);
+    const before = await readKeys(batch, ({ earlier }) => earlier, signal);
+    const after = await readKeys(batch, () => until, signal);
     yield* batch.map((change, at) => ({ change, before: before[at], after: after[at] }));
   }
+}
+
+/** Reads keys in one transaction, or one by one where that is refused: in the archive, and on a stand-by. */
+async function readKeys(batch: Change[], revisionOf: (change: Change) => string, signal: AbortSignal) {
+  try {
+    const success = batch.map((change) => ({ request_range: readingKey(change.key, revisionOf(change)) }));
+    const { responses } = await call<TxnResponse>("kv/txn", { success }, signal);
+    return responses!.map(({ response_range }) => response_range!.kvs?.[0] ?? null);
+  } catch (error) {
+    if (!needsBrowse(error)) throw error;
+  }
+  const found: (KeyValue | null)[] = [];
+  for (const few of chunks(batch, SINGLE_READS_MAX))
+    found.push(...(await Promise.all(few.map((change) => readKey(change.key, revisionOf(change), signal)))));
+  return found;
 }

@@ -3,10 +3,19 @@
 import { call } from "../api/client.ts";
 import type { Header } from "../api/messages.ts";
 
+interface Sample {
+  unix_s: string;
+  revision: string;
+}
+
 export interface Timeline {
   header: Header;
   compact_revision?: string;
-  moments?: { unix_s: string; revision: string }[];
+  moments?: Sample[];
+  /** What the caller can read from the archive, oldest first. */
+  archived?: { first: Sample; last: Sample }[];
+  /** The answer to a request for a second. */
+  found?: Sample;
   /** When the page read it. */
   readMs: number;
 }
@@ -38,7 +47,7 @@ export function timeOf({ header, moments = [], readMs }: Timeline, revision: str
 /** When a revision was written, in words. */
 export function whenOf(timeline: Timeline, revision: string): string {
   const [time, first] = [timeOf(timeline, revision), timeline.moments?.[0]];
-  return time || !first ? localTime(time) : `before ${localTime(Number(first.unix_s) * 1000)}`;
+  return time || !first ? localTime(time) : `before ${localTimeOf(first)}`;
 }
 
 /** A local time in the form that a field for date and time takes: 2026-01-15 09:30:00. */
@@ -47,6 +56,8 @@ export function localTime(unixMs: number | undefined): string {
   const shifted = new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000);
   return shifted.toISOString().slice(0, 19).replace("T", " ");
 }
+
+export const localTimeOf = ({ unix_s }: Sample) => localTime(Number(unix_s) * 1000);
 
 /** Leaves out the date of a local time if it is today's. */
 export const withoutToday = (text: string) =>

@@ -31,6 +31,9 @@ export function duration(ms: number): string {
   return hours < 48 ? `${hours} h ${minutes % 60} min` : plural(Math.floor(hours / 24), "day");
 }
 
+/** A duration in whole seconds. */
+export const seconds = (s: Numeric = 0) => (Number(s) ? duration(Number(s) * 1000) : "0 s");
+
 /** A duration in microseconds, or a dash if there is none. */
 export const micros = (us?: string) => (us ? duration(Number(us) / 1000) : "–");
 
