@@ -77,7 +77,7 @@ fuzz_target!(|data: &[u8]| {
         if let Some(mut name) = Name::parse(&String::from_utf8_lossy(&text)) {
             // The bytes as they are, too, which nothing has sealed.
             let _ = keys.open(&name, [b"TENETARC\x01", &content[..]].concat().into());
-            let object = keys.seal(&mut name, &content, 1);
+            let object = keys.seal(&mut name, &content);
             bucket.0.lock().insert(name.to_string(), object);
         }
     }

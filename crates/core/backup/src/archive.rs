@@ -1,6 +1,6 @@
 //! An archive: a bucket of objects, and the keys that open them.
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Listed};
 use crate::error::{Error, Flaw};
 use crate::keys::Keys;
 use crate::name::Name;
@@ -11,9 +11,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tenet_base::limits::ARCHIVE_OBJECTS_MAX;
-
-/// The name and the size of an object.
-pub type Listed = (String, u64);
 
 /// A directory or a prefix in an object store. Calls block, and end after a timeout. Errors are for an
 /// operator, and have no credentials. An operation that has failed may have taken effect, or still will.
@@ -70,15 +67,6 @@ impl Bucket for MemoryBucket {
         names.iter().for_each(|name| drop(all.remove(name)));
         Ok(())
     }
-}
-
-/// How hard an object is compressed.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Effort {
-    /// For what every write passes through.
-    Low = 1,
-    /// For merged runs, which stay.
-    High = 6,
 }
 
 /// A bucket and its keys.
@@ -139,13 +127,8 @@ impl Archive {
     }
 
     /// Creates an object. Returns its name with the key, and its size.
-    pub(crate) fn write(
-        &self,
-        mut name: Name,
-        object: &Object,
-        effort: Effort,
-    ) -> Result<(Name, u64), Error> {
-        let sealed = self.keys().seal(&mut name, &object.encode(), effort as i32);
+    pub(crate) fn write(&self, mut name: Name, object: &Object) -> Result<(Name, u64), Error> {
+        let sealed = self.keys().seal(&mut name, &object.encode());
         let bytes = sealed.len() as u64;
         let created = self.bucket.create(&name.to_string(), sealed);
         created.map(|()| (name, bytes)).map_err(Error::Bucket)

@@ -1,11 +1,10 @@
 //! Writes the state of a member as a base, one part at a time, and computes the hashes that it records.
 
-use crate::archive::{Archive, Effort};
+use crate::archive::Archive;
 use crate::board::Now;
 use crate::error::Error;
-use crate::keys::KeyId;
 use crate::log::{Log, Source};
-use crate::name::{Kind, Mark, Name, timeline_of};
+use crate::name::{KeyId, Kind, Mark, Name, timeline_of};
 use crate::object::{Check, Header, Link, Object};
 use std::iter::Peekable;
 use tenet_base::crc;
@@ -116,7 +115,7 @@ impl Upload {
         }
         let (number, is_last) = (self.parts.len() as u64, self.stream.peek().is_none());
         self.name.kind = Kind::Part { number, is_last };
-        let (name, stored_bytes) = archive.write(self.name, &self.part, Effort::Low)?;
+        let (name, stored_bytes) = archive.write(self.name, &self.part)?;
         self.parts.push(name);
         let plain_bytes = std::mem::take(&mut self.part.piece).len() as u64;
         Ok((plain_bytes, stored_bytes, is_last))

@@ -4,9 +4,7 @@
 //! *stretch* is a part of a chain in which time passed evenly: it ends where no member watched, or where
 //! the clock jumped.
 
-use crate::archive::Listed;
-use crate::keys::KeyId;
-use crate::name::{Kind, Mark, Name, Start};
+use crate::name::{KeyId, Kind, Mark, Name, Start};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +51,9 @@ pub(crate) struct Stretch {
     /// Without those that others cover.
     pub(crate) runs: Vec<Run>,
 }
+
+/// The name and the size of an object.
+pub type Listed = (String, u64);
 
 /// Seconds that can all be restored, and the revisions in them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

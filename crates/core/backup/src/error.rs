@@ -1,7 +1,6 @@
 //! What can be wrong with an archive, in words for an operator.
 
-use crate::keys::KeyId;
-use crate::name::{Mark, Name};
+use crate::name::{KeyId, Mark, Name};
 use std::fmt;
 
 /// Why an archive cannot be read or written.

@@ -9,7 +9,7 @@
 //! GCM-SIV stays safe even if a name were used twice.
 
 use crate::error::Flaw;
-use crate::name::Name;
+use crate::name::{KeyId, Name};
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce};
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Prk, Salt};
@@ -20,25 +20,12 @@ use tenet_base::limits::ARCHIVE_OBJECT_BYTES_MAX;
 const MAGIC: &[u8; 8] = b"TENETARC";
 const FORMAT: u8 = 1;
 const HEAD_BYTES: usize = MAGIC.len() + 1;
+/// Level 6 saves a tenth of the bytes of Kubernetes, at six times the work.
+const ZSTD_LEVEL: i32 = 1;
 /// The line of a key file that stands for no encryption.
 const NO_KEY: &str = "none";
 /// 24 random bytes in base64. A shorter line is rather a password, which a fast hash does not protect.
 const SECRET_CHARS_MIN: usize = 32;
-
-/// The public name of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct KeyId(pub(crate) u32);
-
-impl KeyId {
-    /// That of objects which are not encrypted.
-    pub const NONE: KeyId = KeyId(0);
-}
-
-impl fmt::Display for KeyId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:08x}", self.0)
-    }
-}
 
 /// The keys that objects are read with. The first also writes.
 #[derive(Clone)]
@@ -92,7 +79,7 @@ impl Keys {
 
     /// Makes an object with the first key, whose id it writes into the name.
     #[must_use]
-    pub fn seal(&self, name: &mut Name, content: &[u8], level: i32) -> Bytes {
+    pub fn seal(&self, name: &mut Name, content: &[u8]) -> Bytes {
         let (id, secret) = &self.0[0];
         name.key = *id;
         let (head, name) = ([&MAGIC[..], &[FORMAT]].concat(), name.to_string());
@@ -101,7 +88,7 @@ impl Keys {
         out.extend_from_slice(&head);
         let mut rest = std::io::Cursor::new(&mut out);
         rest.set_position(HEAD_BYTES as u64);
-        zstd::bulk::Compressor::new(level)
+        zstd::bulk::Compressor::new(ZSTD_LEVEL)
             .and_then(|mut zstd| zstd.compress_to_buffer(content, &mut rest))
             .expect("the buffer has the bound of zstd");
         match secret {

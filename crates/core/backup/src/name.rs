@@ -7,7 +7,6 @@
 //!
 //! Within a timeline, names sort by their last entry. So a listing from a name on has all that is newer.
 
-use crate::keys::KeyId;
 use std::fmt;
 use tenet_base::MemberId;
 use tenet_member::repair::recovery::REVISION_RAISED_BY;
@@ -33,6 +32,21 @@ pub struct Mark {
 #[must_use]
 pub fn timeline_of(revision: i64) -> u64 {
     revision.unsigned_abs() / REVISION_RAISED_BY + 1
+}
+
+/// The public name of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyId(pub(crate) u32);
+
+impl KeyId {
+    /// That of objects which are not encrypted.
+    pub const NONE: KeyId = KeyId(0);
+}
+
+impl fmt::Display for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", self.0)
+    }
 }
 
 /// The name of an object.

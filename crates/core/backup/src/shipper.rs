@@ -6,7 +6,7 @@
 //!
 //! Invariant: before it writes, a member compares the newest entry of the archive with its own log.
 
-use crate::archive::{Archive, Effort};
+use crate::archive::Archive;
 use crate::board::{Board, Now, Sample};
 use crate::catalog::{Catalog, Chain};
 use crate::error::Error;
@@ -372,7 +372,7 @@ impl Shipper {
         };
         let own = scene.source.frontend().identity().member;
         let name = run.name(own, scene.now.unix_ms);
-        let (name, bytes) = scene.archive.write(name, &run, Effort::Low)?;
+        let (name, bytes) = scene.archive.write(name, &run)?;
         let is_continued = self
             .head
             .is_some_and(|head| head.end.index >= cursor.link.index);

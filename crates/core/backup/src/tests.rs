@@ -1,6 +1,5 @@
 //! Tests archives that are written by hand, and then harmed. The simulator tests those that members write.
 
-use crate::archive::Effort;
 use crate::base::Upload;
 use crate::object::{Header, Link, Object};
 use crate::*;
@@ -107,8 +106,7 @@ impl Writer {
             piece: Bytes::new(),
         };
         let name = run.name(MemberId(1), 0);
-        self.runs
-            .push(self.archive.write(name, &run, Effort::Low).unwrap().0);
+        self.runs.push(self.archive.write(name, &run).unwrap().0);
     }
 
     fn base(&mut self) -> Vec<Name> {
@@ -436,7 +434,7 @@ proptest! {
             let last = sources.len().min(first + len);
             let mut merged = sources[first].clone();
             sources[first..last].iter().for_each(|run| merged.append(run).unwrap());
-            writer.archive.write(merged.name(MemberId(2), 1), &merged, Effort::High).unwrap();
+            writer.archive.write(merged.name(MemberId(2), 1), &merged).unwrap();
             writer.archive.delete(&writer.runs[first..if deletes { last } else { first }]).unwrap();
         }
         for n in 1..=20 {

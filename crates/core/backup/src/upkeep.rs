@@ -5,7 +5,7 @@
 //!
 //! Invariant: nothing is deleted before what replaces it was read back.
 
-use crate::archive::{Archive, Effort};
+use crate::archive::Archive;
 use crate::base::{Upload, check_of};
 use crate::board::{Board, Now};
 use crate::catalog::{Catalog, Chain, missing};
@@ -217,7 +217,7 @@ fn merge(scene: Scene<'_>, names: &[Name]) -> Result<u64, Error> {
     }
     let own = scene.source.frontend().identity().member;
     let name = merged.name(own, (scene.now)().unix_ms);
-    let (name, bytes) = archive.write(name, &merged, Effort::High)?;
+    let (name, bytes) = archive.write(name, &merged)?;
     scene.board.lock().status.written_bytes += bytes;
     if !planted(Incident::MergeUnproven) {
         archive.read(&name)?;
