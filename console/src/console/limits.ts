@@ -64,8 +64,6 @@ export const LIST_BATCH = 10_000;
 export const EXACT_TIMES_MS = 10 * 60_000;
 /** The pause in typing after which a time is looked up in the archive. */
 export const LOOKUP_PAUSE_MS = 400;
-/** The keys that are read at the same time where each needs a call. Each takes one of six connections. */
-export const SINGLE_READS_MAX = 5;
 /** The bytes of an unpacked value. */
 export const UNPACKED_BYTES_MAX = 8 * 1024 * 1024;
 /** The characters of a text that is parsed to see whether it is YAML. */

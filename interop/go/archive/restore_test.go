@@ -124,7 +124,7 @@ func TestEtcdRestoresASnapshotOfAnEarlierRevision(t *testing.T) {
 		token, err := root.Authenticate(within(t), user, "secret")
 		must(t, err)
 		server.Eventually(t, "another answer for "+user, func() error {
-			request, _ := http.NewRequest(http.MethodPost, "http://"+member.Address()+"/v3/browse/read", strings.NewReader(`{"key":"a2V5","revision":`+to+`}`))
+			request, _ := http.NewRequest(http.MethodPost, "http://"+member.Address()+"/v3/browse/read", strings.NewReader(`{"keys":["a2V5"],"span":{"key":"a2V5","revision":`+to+`}}`))
 			request.Header.Set("Authorization", token.Token)
 			response, err := http.DefaultClient.Do(request)
 			must(t, err)

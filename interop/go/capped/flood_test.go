@@ -100,7 +100,7 @@ func floods(s *capped, scale int) map[string]flood {
 		"Browse/Search":   heavy(span + `,"pattern":"\\w{3}","regex":true}`),
 		"Browse/History":  light(`{"span":{` + one + `}}`),
 		"Browse/Changes":  heavy(span + `}`),
-		"Browse/Read":     light(`{` + one + `}`),
+		"Browse/Read":     heavy(span + `,"keys":[` + strings.Repeat(text("many/0000000")+",", 999) + text("many/0000000") + `]}`),
 		"Browse/Decode":   light(`{"value":` + value + `}`),
 	}
 	// Neither their requests nor their responses grow with the data, or they are rejected before they could

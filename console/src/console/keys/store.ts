@@ -11,8 +11,20 @@ export const readingKey = (key: Bytes, revision = "") => reading({ key, end: "" 
 
 export async function readKey(key: Bytes, revision = "", signal?: AbortSignal): Promise<KeyValue | null> {
   // Only Browse reads from the archive.
-  const path = revision ? "browse/read" : "kv/range";
-  return (await call<RangeResponse>(path, readingKey(key, revision), signal)).kvs?.[0] ?? null;
+  if (revision) return (await readKeysOf({ key, end: "" }, [key], revision, signal)).get(key) ?? null;
+  return (await call<RangeResponse>("kv/range", readingKey(key), signal)).kvs?.[0] ?? null;
+}
+
+/** Reads some keys of a span, also from the archive. Returns those that exist. */
+export async function readKeysOf(span: Span, keys: Bytes[], revision: string, signal?: AbortSignal) {
+  const found = new Map<Bytes, KeyValue>();
+  for (let done = 0; done < keys.length;) {
+    const request = { span: reading(span, revision), keys: keys.slice(done).map(toWire) };
+    const page = await call<{ read: number; kvs?: KeyValue[] }>("browse/read", request, signal);
+    for (const kv of page.kvs ?? []) found.set(fromWire(kv.key), kv);
+    done += page.read;
+  }
+  return found;
 }
 
 export async function readValue(key: Bytes, revision: string, signal?: AbortSignal): Promise<Bytes | null> {

@@ -4,9 +4,9 @@ import { fromWire, type Bytes } from "../api/bytes.ts";
 import { call } from "../api/client.ts";
 import { needsBrowse } from "../api/errors.ts";
 import type { KeyValue, TxnResponse } from "../api/messages.ts";
-import { READ_BYTES_MAX, RESTORED_KEYS_MAX, SINGLE_READS_MAX } from "../limits.ts";
+import { READ_BYTES_MAX, RESTORED_KEYS_MAX } from "../limits.ts";
 import { onWire, reading, type Span } from "../keys/span.ts";
-import { readingKey, readKey } from "../keys/store.ts";
+import { readingKey, readKeysOf } from "../keys/store.ts";
 import { session } from "../shell/session.svelte.ts";
 import { isDropped } from "./archive.ts";
 import type { Kind } from "./ChangeRow.svelte";
@@ -159,7 +159,7 @@ async function* readSides(changes: Change[], until: string, signal: AbortSignal)
   }
 }
 
-/** Reads keys in one transaction, or one by one where that is refused: in the archive, and on a stand-by. */
+/** Reads ascending keys in a transaction, or by Browse where that is refused: in the archive, on a stand-by. */
 async function readKeys(batch: Change[], revisionOf: (change: Change) => string, signal: AbortSignal) {
   try {
     const success = batch.map((change) => ({ request_range: readingKey(change.key, revisionOf(change)) }));
@@ -168,8 +168,11 @@ async function readKeys(batch: Change[], revisionOf: (change: Change) => string,
   } catch (error) {
     if (!needsBrowse(error)) throw error;
   }
-  const found: (KeyValue | null)[] = [];
-  for (const few of chunks(batch, SINGLE_READS_MAX))
-    found.push(...(await Promise.all(few.map((change) => readKey(change.key, revisionOf(change), signal)))));
-  return found;
+  const span = { key: batch[0]!.key, end: `${batch.at(-1)!.key}\0` };
+  const found = new Map<Bytes, KeyValue>();
+  for (const revision of new Set(batch.map(revisionOf))) {
+    const keys = batch.filter((change) => revisionOf(change) === revision).map(({ key }) => key);
+    for (const [key, kv] of await readKeysOf(span, keys, revision, signal)) found.set(key, kv);
+  }
+  return batch.map(({ key }) => found.get(key) ?? null);
 }

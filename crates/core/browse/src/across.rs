@@ -93,7 +93,10 @@ impl Query for ChangesAcross {
             }
         }
         for (key, [before, after]) in keys {
-            if after.is_some_and(|after| self.only_deleted || after.mod_revision() <= self.since) {
+            // After a restore of the cluster, the later state may have an older version.
+            let written = before.map(KeyRevision::mod_revision);
+            if after.is_some_and(|after| self.only_deleted || Some(after.mod_revision()) == written)
+            {
                 continue;
             }
             if self.page.is_full() {

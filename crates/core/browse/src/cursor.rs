@@ -59,6 +59,12 @@ impl Cursor {
         })
     }
 
+    /// Whether a key is in the rest of the span.
+    pub(crate) fn has_ahead(&self, key: &[u8]) -> bool {
+        self.from.as_deref().is_some_and(|from| from <= key)
+            && self.to.as_deref().is_none_or(|to| key < to)
+    }
+
     /// The key at which the walk would go on; empty at the end.
     pub(crate) fn next_key(&self) -> Bytes {
         self.from.clone().unwrap_or_default().into()

@@ -78,6 +78,13 @@ fn position(text: &[u8], part: &[u8]) -> Option<usize> {
         .position(|window| window == part)
 }
 
+fn is_in(span: &Span, key: &Bytes) -> bool {
+    match &span.range_end[..] {
+        [] => *key == span.key,
+        end => *key >= span.key && (end == [0] || &key[..] < end),
+    }
+}
+
 fn children_of(state: &State, span: &Span, request: &ChildrenRequest) -> Vec<Child> {
     let ChildrenRequest {
         prefix,
@@ -85,14 +92,10 @@ fn children_of(state: &State, span: &Span, request: &ChildrenRequest) -> Vec<Chi
         sizes,
         ..
     } = request;
-    let in_span = |key: &Bytes| match &span.range_end[..] {
-        [] => *key == span.key,
-        end => *key >= span.key && (end == [0] || &key[..] < end),
-    };
     let mut children = BTreeMap::<Bytes, Child>::new();
     for (key, kv) in state
         .iter()
-        .filter(|(key, _)| in_span(key) && key.starts_with(prefix))
+        .filter(|(key, _)| is_in(span, key) && key.starts_with(prefix))
     {
         let at = position(&key[prefix.len()..], separator);
         let name = key.slice(..at.map_or(key.len(), |at| prefix.len() + at + separator.len()));
@@ -171,11 +174,15 @@ proptest! {
     fn changes_across_a_compaction_are_the_difference_of_two_states(
         writes in writes(4),
         (since, only_deleted, limit) in (0..300_usize, any::<bool>(), 1..9_u32),
+        is_restored in any::<bool>(),
     ) {
         let (mut old, mut new) = (Mvcc::default(), Mvcc::default());
-        let since = apply(&mut old, &writes[..since % (writes.len() + 1)]).len() - 1;
-        let states = apply(&mut new, &writes);
-        let now = states.len() - 1;
+        // A restore takes writes back: the earlier state then has more of them than the later one.
+        let (some, every) = (&writes[..since % (writes.len() + 1)], &writes[..]);
+        let (earlier, later) = if is_restored { (every, some) } else { (some, every) };
+        let (before, after) = (apply(&mut old, earlier), apply(&mut new, later));
+        let (since, now) = (before.len() - 1, after.len() - 1);
+        let (before, after) = (&before[since], &after[now]);
         new.compact(now as i64).expect("a known revision");
         new.step_maintenance(usize::MAX);
         let (older, view) = (publish(&mut old), publish(&mut new));
@@ -186,11 +193,27 @@ proptest! {
             found.extend(page.changes.into_iter().map(|one| (one.key, one.before.map(|old| old.mod_revision))));
             rest.key = page.next;
         }
-        let at = |revision: usize, key| states[revision].get(key).map(|kv| kv.mod_revision);
-        let keys = states[since].keys().chain(states[now].keys());
-        let keys = keys.filter(|key| at(since, *key) != at(now, *key) && !(only_deleted && at(now, *key).is_some()));
-        let expected: BTreeMap<_, _> = keys.map(|key| (key.clone(), at(since, key))).collect();
+        let at = |state: &State, key| state.get(key).map(|kv| kv.mod_revision);
+        let keys = before.keys().chain(after.keys());
+        let keys = keys.filter(|key| at(before, *key) != at(after, *key) && !(only_deleted && at(after, *key).is_some()));
+        let expected: BTreeMap<_, _> = keys.map(|key| (key.clone(), at(before, key))).collect();
         prop_assert_eq!(found, Vec::from_iter(expected));
+    }
+
+    #[test]
+    fn a_read_has_the_named_keys_of_its_span_and_no_others(
+        writes in writes(4),
+        (key, end) in (text(1..3), prop_oneof![Just(Bytes::from("\0")), text(0..3)]),
+        (keys, back) in (prop::collection::vec(text(0..4), 0..1_200), 0..50_usize),
+    ) {
+        let mut mvcc = Mvcc::default();
+        let states = apply(&mut mvcc, &writes);
+        let at = (states.len() - 1).saturating_sub(back).max(1);
+        let span = span(&key, &end, at);
+        let found = tenet_browse::read(&publish(&mut mvcc), &span, &keys).expect("a known revision");
+        prop_assert_eq!(found.read as usize, keys.len().min(1_000));
+        let read = keys.iter().take(1_000).filter(|key| is_in(&span, key));
+        prop_assert!(found.kvs.iter().eq(read.filter_map(|key| states[at].get(key))));
     }
 
     #[test]

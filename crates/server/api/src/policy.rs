@@ -168,8 +168,8 @@ impl Method {
             | Method::BrowseOutline
             | Method::BrowseSearch
             | Method::BrowseHistory
-            | Method::BrowseChanges => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::span),
-            Method::BrowseRead => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::range),
+            | Method::BrowseChanges
+            | Method::BrowseRead => row(Read, UnlessSerializable, Serializable, Limits::None, Keys).described(slow::span),
             Method::BrowseTimeline | Method::BrowseDecode => row(Local, NotNeeded, Serves, Limits::None, User),
 
             Method::OverviewMembers => row(Local, NotNeeded, Serves, Limits::None, User),

@@ -12,7 +12,7 @@ use tenet_base::Revision;
 use tenet_browse::{Changes, ChangesAcross, Children, History, Outline, Query, Search};
 use tenet_member::AuthInfo;
 use tenet_mvcc::{MvccError, View};
-use tenet_proto::etcdserverpb::{RangeRequest, RangeResponse};
+use tenet_proto::etcdserverpb::RangeRequest;
 use tenet_proto::tenetpb::{self as pb, Moment, Span};
 use tenet_proto::{ApiError, Code};
 use tenet_state::check_range;
@@ -111,26 +111,17 @@ impl BrowseService for Node {
         })
     }
 
-    async fn read(&self, call: &Call, request: RangeRequest) -> Result<RangeResponse, Status> {
-        if !request.range_end.is_empty() {
-            return Err(invalid("this call reads one key; leave out range_end"));
-        }
-        let span = Span {
-            key: request.key.clone(),
-            revision: request.revision,
-            serializable: request.serializable,
-            ..Span::default()
-        };
-        let (span, who) = (self.admit(Some(&span)).await?, self.user_of(call));
-        let found = self
-            .browse(&span, &who, move |view| view.range(&request))
-            .await?;
-        Ok(RangeResponse {
-            header: Some(self.header()),
-            kvs: found.kvs,
-            more: found.more,
-            count: found.count,
-        })
+    async fn read(
+        &self,
+        call: &Call,
+        request: pb::ReadRequest,
+    ) -> Result<pb::ReadResponse, Status> {
+        let span = self.admit(request.span.as_ref()).await?;
+        let (who, within) = (self.user_of(call), span.clone());
+        let read = move |view: &View| tenet_browse::read(view, &within, &request.keys);
+        let mut response = self.browse(&span, &who, read).await?;
+        response.header = Some(self.header());
+        Ok(response)
     }
 
     async fn timeline(

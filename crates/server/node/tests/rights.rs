@@ -12,10 +12,10 @@ use std::time::Duration;
 use tenet_api::{
     AuthEnable, AuthRoleAdd, AuthRoleDelete, AuthRoleGrantPermission, AuthUserAdd,
     AuthUserGrantRole, Backend, BrowseChanges, BrowseChildren, BrowseHistory, BrowseOutline,
-    BrowseSearch, Call, Caller, Credentials, ElectionCampaign, ElectionLeader, ElectionObserve,
-    Front, InsightSlow, KvDeleteRange, KvPut, KvRange, KvTxn, LeaseGrant, LeaseLeases, LeaseRevoke,
-    LeaseTimeToLive, LockLock, LongResponse, Messages, Method, Opened, Options, Origin,
-    OverviewCaller, OverviewMoveLeader, ServerStream, Unary, WatchStream,
+    BrowseRead, BrowseSearch, Call, Caller, Credentials, ElectionCampaign, ElectionLeader,
+    ElectionObserve, Front, InsightSlow, KvDeleteRange, KvPut, KvRange, KvTxn, LeaseGrant,
+    LeaseLeases, LeaseRevoke, LeaseTimeToLive, LockLock, LongResponse, Messages, Method, Opened,
+    Options, Origin, OverviewCaller, OverviewMoveLeader, ServerStream, Unary, WatchStream,
 };
 use tenet_node::{AuthOptions, Authenticator, Node};
 use tenet_proto::authpb::permission::Type;
@@ -309,6 +309,11 @@ impl Server {
             ..Default::default()
         };
         self.run::<BrowseChanges>(request, seen).await;
+        let request = tenetpb::ReadRequest {
+            span: Some(span(key, end)),
+            keys: KEYS.map(Bytes::from).into(),
+        };
+        self.run::<BrowseRead>(request, seen).await;
         let request = tenetpb::SearchRequest {
             span: Some(span(key, end)),
             ..Default::default()

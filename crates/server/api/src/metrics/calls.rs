@@ -413,8 +413,8 @@ mod tests {
         metrics.collect(&mut page);
         let text = page.print();
         let count = |start: &str| text.lines().filter(|line| line.starts_with(start)).count();
-        // Two methods of Lock, five of Election, seven of Browse and six of Overview.
-        let shown = Method::all().count() - 20;
+        // Two methods of Lock, five of Election, eight of Browse and seven of Overview.
+        let shown = Method::all().count() - 22;
         assert_eq!(count("grpc_server_started_total{"), shown);
         assert_eq!(count("grpc_server_handled_total{"), shown * CODES);
         assert!(text.contains(

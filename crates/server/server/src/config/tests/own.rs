@@ -66,10 +66,11 @@ fn every_flag_of_etcd_is_declared_once() {
     assert_eq!(all_flags().count(), names.len());
     let past = all_flags().filter(|flag| flag.hidden).count();
     // Tenet's own flags: --console, --audit-log, --audit-log-events, --preload-bytes, --initial-auth,
-    // --config-relative-paths, --join, --join-token, --repair, --learner-reads and --scrub-interval.
+    // --config-relative-paths, --join, --join-token, --repair, --learner-reads, --scrub-interval,
+    // --standby-url and the five that begin with --backup.
     assert_eq!(
         (names.len() - past, past),
-        (113 + 11, 15 + flags::former::FLAGS.len())
+        (113 + 17, 15 + flags::former::FLAGS.len())
     );
 }
 
