@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tenet_backup::{
     Archive, Board, Error, InMemory, Keys, MemoryBucket, Now, Policy, Reader, Replay, Scope,
-    Shipper, Source, Target, Upkeep, verify, verify_newest,
+    Shipper, Source, Span, Target, Upkeep, verify, verify_newest,
 };
 use tenet_base::disk::DiskView;
 use tenet_base::world::SplitMix64;
@@ -68,7 +68,7 @@ pub struct Archived {
     pub restored: u64,
     /// Restores that have failed, after a lie of the bucket.
     pub failed: u64,
-    /// Gaps in the archives.
+    /// Gaps in the archives, except where a snapshot had replaced the log of every member.
     pub gaps: u64,
     /// Members that have refused their archive.
     pub refusals: u64,
@@ -99,6 +99,8 @@ pub(super) struct Archives {
     /// The highest index that any member has applied, and when each revision first was.
     applied: Index,
     applied_ms: BTreeMap<i64, u64>,
+    /// For each member: the second and the index of the snapshots that it has installed.
+    installed: Vec<Vec<(i64, Index)>>,
 }
 
 struct SimSource<'a> {
@@ -203,6 +205,7 @@ impl Archives {
             model: BTreeMap::new(),
             applied: Index::ZERO,
             applied_ms: BTreeMap::new(),
+            installed: vec![Vec::new(); members],
             settings,
         }
     }
@@ -220,6 +223,20 @@ impl Archives {
             self.model
                 .extend(keys_at(state, revision).map(|keys| (revision, keys)));
         }
+    }
+
+    /// Notes that a snapshot has replaced the log of the member at position `at`.
+    pub(super) fn note_snapshot(&mut self, at: usize, state: &State, now_ms: u64) {
+        let second = (EPOCH_MS + now_ms) / 1_000;
+        self.installed[at].push((second as i64, state.applied().0));
+    }
+
+    /// Whether entries are missing between two spans that a member could have kept.
+    fn is_avoidable(&self, [before, after]: &[Span; 2]) -> bool {
+        let is_within = |(second, index): &(i64, Index)| {
+            *second <= after.from.second && index.get() > before.to.index
+        };
+        after.follows_gap && !self.installed.iter().all(|own| own.iter().any(is_within))
     }
 
     /// Runs what is due in the process at position `at`.
@@ -301,7 +318,10 @@ impl Archives {
             reader.catalog().spans(),
             self.settings.conduct == Conduct::Lying,
         );
-        found.gaps += spans.iter().filter(|span| span.follows_gap).count() as u64;
+        found.gaps += spans
+            .array_windows()
+            .filter(|pair| self.is_avoidable(pair))
+            .count() as u64;
         let revisions = spans
             .iter()
             .flat_map(|span| span.from.revision..=span.to.revision);

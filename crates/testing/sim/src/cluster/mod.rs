@@ -410,9 +410,13 @@ impl Cluster {
         let Some(member) = &mut node.member else {
             return false;
         };
+        let installed = member.installed();
         let worked = member.step(&mut node.disk, &mut self.rng);
         if let Some(archives) = &mut self.archives {
             archives.observe(member.state(), self.now);
+            if member.installed() > installed {
+                archives.note_snapshot(at, member.state(), self.now);
+            }
         }
         let ended = member.ended().map(str::to_owned);
         self.look_at(at);
