@@ -74,6 +74,8 @@ func TestKubernetesGetsANamespaceBackAndSurvivesTheLossOfAllDisks(t *testing.T) 
 		return kubectl("-n", "shop", "get", "configmaps,secrets,deployments", "-o", "jsonpath={range .items[*]}{.metadata.uid}{.data}{end}")
 	}
 	before := says(t, true, objects(), `"tea":"3"`)
+	// A new SeaweedFS can take many seconds for its first object.
+	archived(t, url, put(t, client, "/begun", 1))
 	time.Sleep(2 * time.Second)
 	good := time.Now().Format(time.RFC3339)
 

@@ -6,10 +6,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufWriter, Write as _};
+use std::ops::RangeInclusive;
 
 use serde_json::json;
 use tenet_archive::local;
-use tenet_backup::{Change, Reader, Target, each_change};
+use tenet_backup::{Change, Reader, Span, Target, each_change};
 use tenet_cli::flag;
 use tenet_cli::flag::Flag;
 use tenet_cli::print::table;
@@ -214,7 +215,7 @@ impl Summary {
             print_line("")?;
         }
         match self.rows - self.last.len() {
-            _ if self.rows == 0 => print_line("Nothing has changed in that time."),
+            _ if self.rows == 0 => print_line("The archive has no such change."),
             0 => show("All changes:", &mut self.last.iter()),
             _ => show(
                 &format!("The last {} of {} rows:", self.last.len(), self.rows),
@@ -249,6 +250,7 @@ fn log(invocation: &mut Invocation) -> Result<(), Failure> {
     }
     let (url, archive) = archive_of(invocation)?;
     let mut reader = Reader::open(&archive).map_err(failed)?;
+    let covered = covered(&reader.catalog().spans(), &seconds);
     let (prefix, lists_keys) = (settings.text(&PREFIX).as_bytes(), settings.bool(&KEYS));
     let mut summary = Summary {
         limit: settings.uint(&LIMIT) as usize,
@@ -263,6 +265,7 @@ fn log(invocation: &mut Invocation) -> Result<(), Failure> {
     let read = with_scratchpad(|place| each_change(&mut reader, seconds, place, &mut see));
     written.and(out.flush()).map_err(Failure::of_output)?;
     read.map_err(failed)?;
+    warn(&format!("Of that time, the archive has {covered}."));
     for gap in reader.gaps() {
         warn(&format!("Warning: {gap}. The changes there are not shown."));
     }
@@ -284,6 +287,20 @@ fn log(invocation: &mut Invocation) -> Result<(), Failure> {
     }
 }
 
+/// The parts of a period whose changes are known. While no member ran, there were none.
+fn covered(spans: &[Span], seconds: &RangeInclusive<i64>) -> String {
+    let parts = spans.chunk_by(|a, b| a.timeline == b.timeline && !b.follows_gap);
+    let parts = parts.filter_map(|part| {
+        let from = part.first()?.from.second.max(*seconds.start());
+        let to = part.last()?.to.second.min(*seconds.end());
+        (from <= to).then(|| format!("{} to {}", local(from), local(to)))
+    });
+    match Vec::from_iter(parts) {
+        parts if parts.is_empty() => "nothing".to_owned(),
+        parts => parts.join(", and "),
+    }
+}
+
 fn line(change: &Change<'_>, is_json: bool) -> String {
     let row = Row {
         count: 1,
@@ -301,6 +318,30 @@ fn line(change: &Change<'_>, is_json: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn it_tells_which_of_the_seconds_it_knows() {
+        let mark = |second| tenet_backup::Mark {
+            second,
+            ..Default::default()
+        };
+        let spans = [
+            (1, 10, 20, false),
+            (1, 30, 40, false),
+            (1, 50, 60, true),
+            (2, 70, 80, false),
+        ];
+        let spans = spans.map(|(timeline, from, to, follows_gap)| Span {
+            timeline,
+            from: mark(from),
+            to: mark(to),
+            follows_gap,
+        });
+        let parts = [(10, 40), (50, 60), (70, 75)]
+            .map(|(from, to)| format!("{} to {}", local(from), local(to)));
+        assert_eq!(covered(&spans, &(0..=75)), parts.join(", and "));
+        assert_eq!(covered(&spans, &(41..=49)), "nothing");
+    }
 
     #[test]
     fn the_largest_delete_outlasts_the_limit() {
