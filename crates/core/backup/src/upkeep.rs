@@ -101,6 +101,11 @@ impl Upkeep {
         notes.lacks_base = false;
         notes.unusable.retain(|name| all.objects.contains_key(name));
         let usable = all.clone().without(&notes.unusable);
+        let unusable_part = notes
+            .unusable
+            .iter()
+            .rfind(|name| name.start().is_none())
+            .copied();
         drop(notes);
         let mut chains = usable.chains();
         chains.retain(|chain| chain.timeline == timeline_of(view.revision().get()));
@@ -118,7 +123,10 @@ impl Upkeep {
         let left = leftovers(&all, &chains, scene.source);
         self.jobs
             .extend((!left.is_empty()).then_some(Job::Delete(left)));
-        if policy.wants_base(last, view.size().db_in_use_bytes) {
+        // An earlier base cannot stand in for a damaged one: no trial restore would cover what follows it.
+        let has_lost_base = unusable_part.is_some_and(|part| part.timeline == last.timeline)
+            && unusable_part > last.bases.last().map(|base| base.parts[0]);
+        if has_lost_base || policy.wants_base(last, view.size().db_in_use_bytes) {
             self.jobs.push_back(Job::Base);
         }
         let merges = chains

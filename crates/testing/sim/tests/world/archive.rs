@@ -52,6 +52,13 @@ fn crashes_elections_and_a_failing_bucket_leave_no_gap() {
     }
 }
 
+/// In this seed the newest base is damaged, and so is a run that a restore from the base before it needs.
+#[test]
+fn a_damaged_base_is_replaced() {
+    let run = Cluster::new(Settings::from_seed(20_270_110_000_124)).run();
+    assert_eq!(run.violations, [""; 0]);
+}
+
 /// The ids of both clusters are the same, since their flags are.
 #[test]
 fn a_new_cluster_leaves_the_archive_of_an_old_one_alone() {
