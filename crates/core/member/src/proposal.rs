@@ -2,6 +2,7 @@
 
 use crate::progress::Permit;
 use bytes::Bytes;
+use tenet_base::Index;
 use tenet_proto::etcdserverpb::InternalRaftRequest;
 use tenet_proto::raftpb::ConfChange;
 
@@ -33,6 +34,9 @@ pub struct Proposal<W> {
 pub struct Change<W> {
     /// The change, with a unique id.
     pub change: ConfChange,
+    /// If the change is right only for the members as they were after this entry. Then only a leader proposes
+    /// it, and only if they are still the same.
+    pub decided_at: Option<Index>,
     /// Completed with the members after the change.
     pub waiter: W,
 }

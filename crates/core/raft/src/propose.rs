@@ -105,7 +105,13 @@ impl<S: LogStore> Raft<S> {
     /// Until then it accepts no other.
     #[must_use]
     pub fn is_changing(&self) -> bool {
-        self.pending_conf_index > self.log.applied()
+        self.has_change_after(self.log.applied())
+    }
+
+    /// Whether this leader's log has, or may have, a configuration change after an index.
+    #[must_use]
+    pub fn has_change_after(&self, index: Index) -> bool {
+        self.pending_conf_index > index
     }
 
     /// Handles entries proposed by `from`, possibly with configuration changes among them.

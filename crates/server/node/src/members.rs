@@ -208,16 +208,23 @@ impl Node {
             node_id: id.get(),
             context,
         };
-        self.propose_change(change).await
+        self.propose_change(change, None).await
     }
 
     /// Gives a change an id, and waits until it is applied. Returns the members after it.
     pub(crate) async fn propose_change(
         &self,
         mut change: ConfChange,
+        decided_at: Option<Index>,
     ) -> Result<Vec<pb::Member>, ApiError> {
         change.id = self.frontend.next_id();
-        let outcome = self.ask(|waiter| Input::ProposeChange(Box::new(Change { change, waiter })));
+        let outcome = self.ask(|waiter| {
+            Input::ProposeChange(Box::new(Change {
+                change,
+                decided_at,
+                waiter,
+            }))
+        });
         match outcome.await.map_err(|error| self.with_cause(error))? {
             Outcome::Members(members) => Ok(members),
             other => unreachable!("unexpected outcome of a change of members: {other:?}"),

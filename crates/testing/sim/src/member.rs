@@ -301,10 +301,15 @@ impl SimMember {
         }
     }
 
-    /// Proposes a configuration change as request number `request`.
-    pub fn change(&mut self, request: u64, change: ConfChange) {
+    /// Proposes a configuration change as request number `request`: an operator's, or its own decision as leader.
+    pub fn change(&mut self, request: u64, change: ConfChange, is_own: bool) {
         let waiter = self.client(request);
-        let change = Box::new(Change { change, waiter });
+        let decided_at = is_own.then(|| self.frontend.views().load().applied().0);
+        let change = Box::new(Change {
+            change,
+            decided_at,
+            waiter,
+        });
         self.to_consensus.push(Input::ProposeChange(change));
     }
 

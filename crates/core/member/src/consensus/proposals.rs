@@ -238,22 +238,27 @@ impl<W: Waiter> Proposals<W> {
             if raft.role() == Role::Leader && raft.is_changing() {
                 return;
             }
-            let proposed = raft.propose_conf_change(front.what.change.clone());
+            let is_outdated = |index| raft.role() != Role::Leader || raft.has_change_after(index);
+            let is_outdated = front.what.decided_at.is_some_and(is_outdated);
+            let proposed =
+                (!is_outdated).then(|| raft.propose_conf_change(front.what.change.clone()));
             let waits = matches!(
                 proposed,
-                Err(ProposeError::NoLeader(_) | ProposeError::Transferring(_))
+                Some(Err(
+                    ProposeError::NoLeader(_) | ProposeError::Transferring(_)
+                ))
             );
             if waits {
                 return;
             }
-            let Change { change, waiter } = self.changes.pop_front().expect("just seen").what;
+            let Change { change, waiter, .. } = self.changes.pop_front().expect("just seen").what;
             match proposed {
-                Ok(_) => out.awaited.push(Awaited {
+                Some(Ok(_)) => out.awaited.push(Awaited {
                     id: change.id,
                     waiter,
                     permit: None,
                 }),
-                Err(_) => out
+                _ => out
                     .answers
                     .push((waiter, Err(ApiError::RequestTooManyRequests))),
             }

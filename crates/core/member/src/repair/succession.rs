@@ -11,6 +11,9 @@
 //! So the list of members tells at any time what is next, to any leader. And a member that is neither
 //! listed nor has a successor was removed by an operator. None of the changes makes a quorum harder to
 //! reach: the old member did not vote any more, and the new one is connected when it begins to.
+//!
+//! A change is dropped if another has come first ([`Change::decided_at`](crate::Change::decided_at)).
+//! Otherwise a member and its successor could each be removed because the other was there.
 
 use super::Entrant;
 use std::collections::BTreeMap;

@@ -193,10 +193,16 @@ impl Peers {
         loop {
             self.node.read_barrier().await.map_err(later)?;
             let has_room = self.has_room(entrant).await;
+            // An operator may ask any member, which forwards the changes.
+            let decided_at = (right != Right::Root || self.node.is_leader())
+                .then(|| self.node.views().load().applied().0);
             match self.with_seats(has_room, |seats| seats.next(entrant, right)) {
                 Next::Change(change, text) => {
                     tracing::warn!("{text}");
-                    self.node.propose_change(change).await.map_err(later)?;
+                    self.node
+                        .propose_change(change, decided_at)
+                        .await
+                        .map_err(later)?;
                 }
                 Next::Ready(member) => return Ok(member),
                 Next::Wait(why) => return Err(Reply::Wait(why)),
@@ -245,7 +251,10 @@ impl Peers {
         }
         self.check_caller(&peer_urls, secret).await?;
         tracing::warn!("remote-peer-id" = %member, "peer-urls" = ?peer_urls, "changing the peer URLs of a member that has moved");
-        let changed = self.node.propose_change(moving(member, &peer_urls)).await;
+        let changed = self
+            .node
+            .propose_change(moving(member, &peer_urls), None)
+            .await;
         changed.map(|_| Reply::Done).map_err(later)
     }
 

@@ -65,12 +65,13 @@ async fn lead(peers: &Peers, steward: &mut Steward, is_busy: bool) -> Result<(),
         node.matched().await?,
         node.election_timeout.as_millis() as u64,
     );
+    let decided_at = node.views().load().applied().0;
     let due = peers.with_seats(true, |seats| {
         steward.due(seats, &matched, node.now_ms(), round_ms)
     });
     if let (Some((change, text)), Ok(_turn)) = (due, peers.changing.try_lock()) {
         tracing::warn!("{text}");
-        node.propose_change(change).await?;
+        node.propose_change(change, Some(decided_at)).await?;
     }
     Ok(())
 }

@@ -298,7 +298,7 @@ impl Cluster {
                     + self.place_of(&entrant.peer_urls[0]) as u64
                     + (1 << 40);
                 if let Some(member) = &mut self.nodes[leader].member {
-                    member.change(OPERATOR, change);
+                    member.change(OPERATOR, change, true);
                 }
                 if self.fails_now(self.place_of(&entrant.peer_urls[0])) {
                     // The change may be anywhere between its proposal and its commit.

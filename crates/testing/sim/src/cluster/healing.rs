@@ -113,7 +113,7 @@ impl Cluster {
         self.nodes[at].steward = steward;
         if let (Some((mut change, _)), Some(member)) = (due, &mut self.nodes[at].member) {
             change.id = OPERATOR + self.now + (1 << 41);
-            member.change(OPERATOR, change);
+            member.change(OPERATOR, change, true);
         }
     }
 

@@ -117,7 +117,7 @@ impl Cluster {
             context: context.into(),
         };
         if let Some(member) = &mut self.nodes[asked].member {
-            member.change(OPERATOR, change);
+            member.change(OPERATOR, change, false);
         }
     }
 }

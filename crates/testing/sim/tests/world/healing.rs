@@ -86,3 +86,10 @@ fn a_lost_quorum_is_recovered() {
         assert_eq!(healed.rejoined, 1);
     }
 }
+
+/// In this seed a leader drops a successor whose member is back, while the removal of that member is under way.
+#[test]
+fn a_member_and_its_successor_are_not_both_removed() {
+    let run = Cluster::new(Settings::from_seed(20_270_110_001_092)).run();
+    assert_eq!(run.violations, [""; 0]);
+}
