@@ -191,7 +191,13 @@ impl<'a> Reader<'a> {
             found.map(move |(span, stretch)| (span, stretch, chain))
         });
         let has = |span: &Span| (span.from.second..=span.to.second).contains(&second);
-        let found: Vec<(Span, Stretch, &Chain)> = all.filter(|(span, ..)| has(span)).collect();
+        let mut found: Vec<(Span, Stretch, &Chain)> = all.filter(|(span, ..)| has(span)).collect();
+        // A span may end in the second in which the next one begins. No clock has to go back for that.
+        found.reverse();
+        found.dedup_by(|(earlier, ..), (later, ..)| {
+            earlier.timeline == later.timeline && earlier.to.second == later.from.second
+        });
+        found.reverse();
         let marks = found
             .iter()
             .map(|(_, stretch, chain)| self.mark_in(chain, stretch, second));

@@ -59,6 +59,13 @@ fn a_damaged_base_is_replaced() {
     assert_eq!(run.violations, [""; 0]);
 }
 
+/// In this seed a member is lost after a base, and before the run with the last entry of that base.
+#[test]
+fn a_second_on_both_sides_of_a_gap_is_restored() {
+    let run = Cluster::new(Settings::from_seed(20_270_111_000_439)).run();
+    assert_eq!(run.violations, [""; 0]);
+}
+
 /// The ids of both clusters are the same, since their flags are.
 #[test]
 fn a_new_cluster_leaves_the_archive_of_an_old_one_alone() {
