@@ -297,8 +297,11 @@ impl Stretch {
         (name.end.index, name.end.second) <= (self.end.index, self.end.second)
     }
 
+    /// A run that was shipped again may have only an old mark, which does not say that the clock went back.
     pub(crate) fn is_continued_by(&self, Run { name, start }: &Run) -> bool {
-        start.second <= self.end.second + SLACK_S && name.end.second >= self.end.second - SLACK_S
+        let is_onward =
+            name.end.second >= self.end.second - SLACK_S || name.end.revision < self.end.revision;
+        start.second <= self.end.second + SLACK_S && is_onward
     }
 
     pub(crate) fn extend(&mut self, run: &Run) {

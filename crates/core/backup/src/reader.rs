@@ -5,7 +5,7 @@
 //! objects meanwhile.
 
 use crate::archive::Archive;
-use crate::catalog::{Base, Catalog, Chain, SLACK_S, Span, Stretch, missing};
+use crate::catalog::{Base, Catalog, Chain, Run, SLACK_S, Span, Stretch, missing};
 use crate::error::{Error, Flaw, Utc};
 use crate::name::{Kind, Mark, Name, timeline_of};
 use std::collections::BTreeSet;
@@ -202,6 +202,7 @@ impl<'a> Reader<'a> {
             .iter()
             .map(|(_, stretch, chain)| self.mark_in(chain, stretch, second));
         let mut marks: Vec<Mark> = marks.collect::<Result<_, _>>()?;
+        marks.retain(|mark| mark.second <= second);
         marks.dedup_by_key(|mark| mark.revision);
         let cause = match marks[..] {
             [mark] => return Ok(Point::at(Mark { second, ..mark })),
@@ -218,16 +219,12 @@ impl<'a> Reader<'a> {
 
     /// The last mark of a stretch up to a second.
     fn mark_in(&self, chain: &Chain, stretch: &Stretch, second: i64) -> Result<Mark, Error> {
-        let mut begun = stretch
-            .runs
-            .iter()
-            .rev()
-            .filter(|run| run.start.second <= second);
-        // The runs of two writers may overlap.
-        let (last, others) = (
-            begun.next(),
-            begun.filter(|run| run.name.end.second > second),
-        );
+        let begun = stretch.runs.iter().filter(|run| run.start.second <= second);
+        // The runs of two writers may overlap, so their order is not that of their marks.
+        let (ended, others): (Vec<&Run>, _) = begun.partition(|run| run.name.end.second <= second);
+        let last = ended
+            .into_iter()
+            .max_by_key(|run| (run.name.end.revision, run.name.end.second));
         // The first base may be a little newer than the mark of its second.
         let mut marks = vec![chain.bases[0].mark];
         for run in last.into_iter().chain(others) {

@@ -52,18 +52,23 @@ fn crashes_elections_and_a_failing_bucket_leave_no_gap() {
     }
 }
 
-/// In this seed the newest base is damaged, and so is a run that a restore from the base before it needs.
 #[test]
-fn a_damaged_base_is_replaced() {
-    let run = Cluster::new(Settings::from_seed(20_270_110_000_124)).run();
-    assert_eq!(run.violations, [""; 0]);
-}
-
-/// In this seed a member is lost after a base, and before the run with the last entry of that base.
-#[test]
-fn a_second_on_both_sides_of_a_gap_is_restored() {
-    let run = Cluster::new(Settings::from_seed(20_270_111_000_439)).run();
-    assert_eq!(run.violations, [""; 0]);
+fn rare_histories_are_restored() {
+    for (seed, what) in [
+        (
+            20_270_110_000_124,
+            "the newest base is damaged, and so is a run before it",
+        ),
+        (20_270_111_000_439, "one second lies on both sides of a gap"),
+        (
+            20_270_111_000_951,
+            "a hole is filled by runs that have only an old mark",
+        ),
+        (20_270_111_001_042, "the same by a successor"),
+    ] {
+        let run = Cluster::new(Settings::from_seed(seed)).run();
+        assert_eq!(run.violations, [""; 0], "{what}");
+    }
 }
 
 /// The ids of both clusters are the same, since their flags are.
