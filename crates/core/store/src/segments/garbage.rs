@@ -40,8 +40,7 @@ impl Store {
         if self.half_empty.is_empty() || !self.has_share(SHARE) {
             return None;
         }
-        let range = self.worst_run(1, |at| self.unnamed(at).map_or(0, |some| some.bytes))?;
-        (!range.is_empty()).then_some(range)
+        self.worst_run(1, |at| self.unnamed(at).map_or(0, |some| some.bytes))
     }
 
     /// The files with the most released records, once these are an eighth of all bytes, or less if
@@ -72,7 +71,9 @@ impl Store {
         let readable = |at: &usize| !self.list.sealed[*at].segment.has_damaged();
         // The first of equal ones, so that empty files go together.
         let worst = (0..self.stored).rev().filter(readable).max_by_key(share)?;
-        Some(self.grow(worst, &gone, |at| share(&at) >= least && readable(&at)))
+        let range = self.grow(worst, &gone, |at| share(&at) >= least && readable(&at));
+        // It is empty if the garbage is in damaged files.
+        (!range.is_empty()).then_some(range)
     }
 
     /// The first run of small files that is long enough, once there are many files. Most rewrites leave one, with

@@ -93,3 +93,10 @@ fn a_member_and_its_successor_are_not_both_removed() {
     let run = Cluster::new(Settings::from_seed(20_270_110_001_092)).run();
     assert_eq!(run.violations, [""; 0]);
 }
+
+/// In this seed the garbage of a store is in a damaged file, which cannot be rewritten yet.
+#[test]
+fn a_damaged_file_causes_no_endless_rewrites() {
+    let run = Cluster::new(Settings::from_seed(20_270_111_003_073)).run();
+    assert_eq!(run.violations, [""; 0]);
+}
