@@ -224,6 +224,33 @@ impl Cluster {
         }
     }
 
+    /// The successor at the URL of a `replaced` member, if it knows that the node at `from` was removed.
+    pub(super) fn rejecter_of(&self, from: usize, replaced: MemberId) -> Option<usize> {
+        let cluster = |at: usize| {
+            Some(
+                self.nodes[at]
+                    .member
+                    .as_ref()?
+                    .frontend()
+                    .views()
+                    .load()
+                    .cluster
+                    .clone(),
+            )
+        };
+        let known = cluster(from)?;
+        let urls = &known
+            .members
+            .iter()
+            .find(|one| one.id == replaced)?
+            .peer_urls;
+        let to = (0..self.nodes.len()).find(|at| urls.contains(&url_of(*at)))?;
+        cluster(to)?
+            .removed
+            .contains(&self.nodes[from].id)
+            .then_some(to)
+    }
+
     /// Whether `to` rejects a message since its sender was removed. Then the sender asks why.
     pub(super) fn rejects(&mut self, from: usize, to: usize, sender: MemberId) -> bool {
         let Some(receiver) = &mut self.nodes[to].member else {

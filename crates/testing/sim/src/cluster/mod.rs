@@ -466,7 +466,8 @@ impl Cluster {
         self.note_message(&message);
         let id = MemberId(message.to);
         let is_snapshot = state.is_some();
-        let Some(to) = self.nodes.iter().position(|node| node.id == id) else {
+        let to = self.nodes.iter().position(|node| node.id == id);
+        let Some(to) = to.or_else(|| self.rejecter_of(from, id)) else {
             // The receiver was replaced, and the sender does not know it yet.
             if is_snapshot {
                 self.snapshot_sent(from, id, false);
@@ -510,7 +511,7 @@ impl Cluster {
         } = envelope;
         let to_id = self.nodes[to].id;
         // The receiver or the sender may have been replaced meanwhile.
-        if message.to != to_id.get() || self.rejects(from, to, MemberId(message.from)) {
+        if self.rejects(from, to, MemberId(message.from)) || message.to != to_id.get() {
             if state.is_some() {
                 self.snapshot_sent(from, MemberId(message.to), false);
             }
