@@ -93,6 +93,10 @@ impl Cluster {
             for node in &mut self.nodes {
                 if let Some(member) = &mut node.member {
                     member.tick_at(self.now - node.started_at);
+                    // After an abandoned job the next one waits for this, which a server does all the time.
+                    if member.jobs_given_up() > 0 {
+                        member.check_space(&mut node.disk);
+                    }
                 }
             }
             self.forward_again();
