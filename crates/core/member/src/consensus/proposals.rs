@@ -239,26 +239,19 @@ impl<W: Waiter> Proposals<W> {
                 return;
             }
             let is_outdated = |index| raft.role() != Role::Leader || raft.has_change_after(index);
-            let is_outdated = front.what.decided_at.is_some_and(is_outdated);
-            let proposed =
-                (!is_outdated).then(|| raft.propose_conf_change(front.what.change.clone()));
-            let waits = matches!(
-                proposed,
-                Some(Err(
-                    ProposeError::NoLeader(_) | ProposeError::Transferring(_)
-                ))
-            );
-            if waits {
-                return;
-            }
+            let is_proposed = !front.what.decided_at.is_some_and(is_outdated)
+                && match raft.propose_conf_change(front.what.change.clone()) {
+                    Err(ProposeError::NoLeader(_) | ProposeError::Transferring(_)) => return,
+                    proposed => proposed.is_ok(),
+                };
             let Change { change, waiter, .. } = self.changes.pop_front().expect("just seen").what;
-            match proposed {
-                Some(Ok(_)) => out.awaited.push(Awaited {
+            match is_proposed {
+                true => out.awaited.push(Awaited {
                     id: change.id,
                     waiter,
                     permit: None,
                 }),
-                _ => out
+                false => out
                     .answers
                     .push((waiter, Err(ApiError::RequestTooManyRequests))),
             }
