@@ -316,6 +316,31 @@ fn a_clock_that_jumps_restores_no_wrong_second() {
 }
 
 #[test]
+fn a_second_on_both_sides_of_a_gap_has_the_later_state() {
+    let mut writer = Writer::usual(Keys::default());
+    writer.put(1).mark.second = 1_010;
+    writer.lose(&writer.runs[10]);
+    writer.base();
+    assert_eq!(writer.restore(Target::Second(1_010)), Ok(12));
+}
+
+#[test]
+fn a_run_with_only_an_old_mark_adds_no_second() {
+    let mut writer = Writer::usual(Keys::default());
+    writer.put(30);
+    let read = |at: usize| writer.archive.read(&writer.runs[at]).unwrap();
+    let mut again = read(39);
+    again.header.marks = vec![read(0).header.marks[0]];
+    writer.lose(&writer.runs[39]);
+    writer
+        .archive
+        .write(again.name(MemberId(2), 0), &again)
+        .unwrap();
+    writer.refuses(Target::Second(1_000), &["before the beginning"], 1_001);
+    assert_eq!(writer.restore(Target::Second(1_035)), Ok(36));
+}
+
+#[test]
 fn retention_counts_covered_seconds_whatever_the_clock_says() {
     let mut writer = Writer::usual(Keys::default());
     for _ in 0..4 {
